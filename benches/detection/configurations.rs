@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use tribunal::VerdictStatus;
-use tribunal::scenario::{Document, Literal, Scenario};
+use serde::Deserialize;
+use tribunal::{Scenario, VerdictStatus};
 use tribunal_audit::audit::{
     self, AuditOptions, Failure, Policy, audit_without_fixes, report::Report,
 };
@@ -19,6 +19,23 @@ use tribunal_audit::import::{ImportOptions, import};
 use super::{Pair, Subject};
 
 const DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/benches/detection/configurations");
+
+#[derive(Clone, Deserialize)]
+struct PairFile {
+    #[serde(default)]
+    arguments: Vec<String>,
+    #[serde(default)]
+    files: BTreeMap<String, String>,
+    #[serde(default, rename = "unsafe")]
+    unsafe_edits: Vec<Edit>,
+}
+
+#[derive(Clone, Deserialize)]
+struct Edit {
+    file: String,
+    replace: String,
+    with: String,
+}
 
 /// Returns the name and the text of each file in a directory.
 fn read_files(directory: &Path) -> BTreeMap<String, String> {
@@ -30,14 +47,10 @@ fn read_files(directory: &Path) -> BTreeMap<String, String> {
         .collect()
 }
 
-fn write_files(set: &Path, pair: &Document, is_unsafe: bool, directory: &Path) {
+fn write_files(set: &Path, pair: &PairFile, is_unsafe: bool, directory: &Path) {
     let mut files = read_files(&set.join("common"));
-    for (name, text) in pair.table("files").unwrap_or_default().entries() {
-        files.insert(name.to_owned(), text.as_str().expect("a file is text").to_owned());
-    }
-    for edit in pair.tables("unsafe").filter(|_| is_unsafe) {
-        let [file, old, new] = ["file", "replace", "with"]
-            .map(|key| edit.string(key).expect("an edit has three keys"));
+    files.extend(pair.files.clone());
+    for Edit { file, replace: old, with: new } in pair.unsafe_edits.iter().filter(|_| is_unsafe) {
         let text = files
             .get_mut(file)
             .filter(|text| text.contains(old))
@@ -53,12 +66,11 @@ fn write_files(set: &Path, pair: &Document, is_unsafe: bool, directory: &Path) {
 }
 
 /// Audits one side of a pair, and returns the conclusion unless the audit passes.
-fn conclusion(set: &Path, pair: &Document, is_unsafe: bool) -> Option<String> {
+fn conclusion(set: &Path, pair: &PairFile, is_unsafe: bool) -> Option<String> {
     let directory = tempfile::tempdir().expect("a temporary directory can be created");
     write_files(set, pair, is_unsafe, directory.path());
     let (mut files, mut options) = (Vec::<PathBuf>::new(), ImportOptions::default());
-    let arguments = pair.list("arguments");
-    let mut arguments = arguments.iter().filter_map(Literal::as_str);
+    let mut arguments = pair.arguments.iter().map(String::as_str);
     while let Some(argument) = arguments.next() {
         match argument {
             "--var" => {
@@ -91,7 +103,7 @@ fn conclusion(set: &Path, pair: &Document, is_unsafe: bool) -> Option<String> {
     (audit.status() != VerdictStatus::Passed).then(|| report.conclusion())
 }
 
-fn subject(set: PathBuf, name: &str, pair: Document, is_unsafe: bool) -> Subject {
+fn subject(set: PathBuf, name: &str, pair: PairFile, is_unsafe: bool) -> Subject {
     // An audit chooses its own seeds, so every attempt has the same result.
     let result = OnceCell::new();
     let audit = move || conclusion(&set, &pair, is_unsafe);
@@ -106,7 +118,7 @@ pub(super) fn pairs() -> Vec<Pair> {
     for set in ["set-1", "set-2"] {
         let directory = Path::new(DIRECTORY).join(set);
         for (file, text) in read_files(&directory) {
-            let pair = Document::parse_values(&text, &file).expect("the file is valid TOML");
+            let pair: PairFile = toml::from_str(&text).expect("the file is valid TOML");
             let name = format!("{set}/{}", file.trim_end_matches(".toml"));
             let [unsafe_subject, safe_subject] = [true, false]
                 .map(|is_unsafe| subject(directory.clone(), &name, pair.clone(), is_unsafe));

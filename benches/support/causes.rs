@@ -81,8 +81,9 @@ pub fn score(template: &str, seed: u64) -> (Score, String) {
             let has_rules = header("# rules: ").split(' ').all(|choices| {
                 mechanism.rules().any(|rule| choices.split('|').any(|choice| choice == rule))
             });
-            let is_known =
-                |text: &String| base.faults.iter().any(|fault| base.describe_fault(fault) == *text);
+            let is_known = |text: &String| {
+                base.faults.iter().any(|fault| fault.description.sentence() == *text)
+            };
             if has_rules && faults.iter().all(is_known) { Score::Named } else { Score::Wrong }
         }
         _ => Score::Missed,

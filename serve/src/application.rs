@@ -67,19 +67,17 @@ impl Observations {
         // quote the faults as they were written.
         let (mut faults, scenario_faults) =
             (live.fault_specs(), scenario.into_iter().flat_map(|scenario| &scenario.faults));
-        let texts: Vec<&String> =
-            scenario_faults.map(|fault| &fault.text).chain(injected).collect();
+        let described = scenario_faults.map(|fault| fault.description.to_string());
+        let texts = Vec::from_iter(described.chain(injected.iter().cloned()));
         // Any further faults are copies of the other cluster's faults on the link between two
         // clusters.
         faults.truncate(texts.len());
-        for (fault, text) in faults.iter_mut().zip(texts) {
-            fault.text.clone_from(text);
-        }
         let evidence = ApplicationEvidence {
             applications: &self.applications,
             names: live.names(),
             scenario,
             faults: &faults,
+            fault_names: &texts,
             effects: &live.fault_effects(),
             untried: &self.refusals.unexercised_faults(scenario),
             is_cut_short: self.is_cut_short,

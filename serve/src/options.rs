@@ -2,9 +2,11 @@
 //! cluster.
 
 use tribunal_core::live::Live;
-use tribunal_core::scenario::{Document, Scenario, ScenarioError};
+use tribunal_core::scenario::{Scenario, ScenarioError};
 
 use crate::control::{ControlError, TopicOptions, create_internal_topics, create_topic};
+use tribunal_core::scenario::file::{ClusterTable, Config, Scalar, ScenarioFile, Time};
+use tribunal_core::time::Duration;
 
 /// The keys that determine how quickly the controller detects a failed broker. They are valid only
 /// in combination.
@@ -82,38 +84,27 @@ impl ClusterOptions {
         {
             return Ok(base.cloned());
         }
-        let mut values = match base {
-            Some(scenario) => scenario.document_with_settings()?,
-            None => Document::from_entry("name", "cluster")
-                .with("duration", "1h")
-                .with("cluster", Document::from_entry("brokers", 3)),
-        };
-        values.edit_existing_table("cluster", |cluster| {
-            for (key, number) in
-                [("brokers", self.brokers), ("first-broker-id", self.first_broker_id)]
-            {
-                if let Some(number) = number {
-                    cluster.set(key, i64::from(number));
-                }
-            }
-            cluster.edit_table("config", |config| self.configure(config));
-        });
+        let mut values = scenario_keys(base, "cluster")?;
+        let cluster = &mut values.cluster;
+        cluster.brokers = self.brokers.unwrap_or(cluster.brokers);
+        cluster.first_broker_id = self.first_broker_id.or(cluster.first_broker_id);
+        self.configure(&mut cluster.config);
         // The base scenario is valid, so an error concerns the options. The text that it points to
         // was generated.
         let options_error =
             |error| ScenarioError { file: "invalid cluster option".to_owned(), ..error };
         let file = base.map_or("options", |scenario| &scenario.file);
-        Scenario::from_document(&values, 1, file).map(Some).map_err(options_error)
+        Scenario::from_value(&values, file).map(Some).map_err(options_error)
     }
 
-    fn configure(&self, config: &mut Document) {
+    fn configure(&self, config: &mut Config) {
         for (key, value) in &self.config {
-            config.set(key, value);
+            config.insert(key.clone(), Scalar::new(value));
         }
-        let has_failover = FAST_FAILOVER.iter().any(|(key, _)| config.has(key));
+        let has_failover = FAST_FAILOVER.iter().any(|(key, _)| config.contains_key(*key));
         let defaults = FAST_FAILOVER.into_iter().filter(|_| !has_failover).chain(FAST_START);
         for (key, value) in defaults.filter(|_| self.is_fixture) {
-            config.set_default(key, value);
+            config.entry(key.to_owned()).or_insert(Scalar::Integer(value));
         }
     }
 
@@ -126,6 +117,23 @@ impl ClusterOptions {
         }
         Ok(())
     }
+}
+
+/// Returns the keys of `base`, or those of three brokers with the given name. The seed of a served
+/// cluster is not part of them.
+pub(crate) fn scenario_keys(
+    base: Option<&Scenario>,
+    name: &str,
+) -> Result<ScenarioFile, ScenarioError> {
+    Ok(match base {
+        Some(scenario) => ScenarioFile { seed: None, ..scenario.value_with_settings()? },
+        None => ScenarioFile {
+            name: name.to_owned(),
+            duration: Time(Duration::from_secs(3_600)),
+            cluster: ClusterTable { brokers: 3, ..ClusterTable::default() },
+            ..ScenarioFile::default()
+        },
+    })
 }
 
 #[cfg(test)]

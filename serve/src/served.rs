@@ -5,7 +5,7 @@ use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, sync_channel};
 use std::thread::JoinHandle;
 
 use tribunal_core::live::{ClusterDefinition, Live};
-use tribunal_core::scenario::{Document, Scenario};
+use tribunal_core::scenario::Scenario;
 use tribunal_core::time::Duration;
 use tribunal_core::trial::diagnosis::Diagnosis;
 use tribunal_core::trial::verdict::{Finding, Requirements, Verdict};
@@ -18,6 +18,7 @@ use crate::control::{
 };
 use crate::{ClusterOptions, OpenCluster, WakeHandle, now, open};
 use tribunal_core::check::Harm;
+use tribunal_core::scenario::file::FaultEntry;
 
 /// A simulated cluster that accepts Kafka clients until this value is dropped.
 ///
@@ -305,7 +306,7 @@ impl ServedCluster {
 
     fn inject(&mut self, action: &str) -> Result<InjectedFault, ControlError> {
         let fault_count = self.live.fault_specs().len();
-        let fault = Document::parse(action, "fault")
+        let fault = FaultEntry::parse(action, "fault")
             .map_err(|error| ControlErrorKind::InvalidFault.error(error.to_string()));
         let injected = fault.and_then(|fault| self.control.inject(&mut self.live, fault));
         // The verdict evaluates the faults that the session has kept.

@@ -69,7 +69,7 @@ pub use crate::trial::search::guarantee_cases::{
 pub use crate::trial::search::operations::OperationMenu;
 pub use crate::trial::shrink::example::{Example, FailingRun, failure_to_shrink, following_goal};
 pub use crate::trial::shrink::reducer::{Limits, Removal, thin};
-pub use crate::trial::verdict::expectation::{accepted_harms, self_contained};
+pub use crate::trial::verdict::expectation::accepted_harms;
 pub use crate::trial::verdict::guarantees::{add_cases, guarantee_lines, needs_cases};
 pub use crate::trial::whole_test::TestScope;
 

@@ -4,7 +4,7 @@
 pub use crate::config::validation::{ConfigLevel, ConfigLimits, ConfigProposal, ConfigRejection};
 pub use crate::context::recording::Recording;
 pub use crate::context::run_settings::RunSettings;
-pub use crate::event::fault_notation::{FaultNotation, mask_names};
+pub use crate::event::fault_description::{abbreviated, join_names};
 pub use crate::event::group_key::PatternKey;
 pub use crate::event::output_value::{input_location, named_input, output_value};
 pub use crate::event::source_path::source_path;

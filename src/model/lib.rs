@@ -24,3 +24,5 @@ mod repair;
 pub mod security;
 pub mod sorted;
 pub mod time;
+#[doc(hidden)]
+pub mod units;

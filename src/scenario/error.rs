@@ -38,12 +38,15 @@ impl ScenarioError {
         }
     }
 
+    pub(super) fn source_line(&self) -> Option<&str> {
+        self.source_text.lines().nth(usize::try_from(self.line.checked_sub(1)?).ok()?)
+    }
+
     /// Replaces a location in text that the user has never seen with the start of the offending
     /// line.
     pub(super) fn in_generated_text(self) -> Self {
         const QUOTED_MAX: usize = 100;
-        let index = usize::try_from(self.line.saturating_sub(1)).unwrap_or(usize::MAX);
-        let Some(line) = self.source_text.lines().nth(index).map(str::trim) else { return self };
+        let Some(line) = self.source_line().map(|line| line.trim().to_owned()) else { return self };
         let quote = line
             .char_indices()
             .nth(QUOTED_MAX)
@@ -51,7 +54,7 @@ impl ScenarioError {
             .map(|start| format!("{start}…"));
         Self {
             help: self.help,
-            ..Self::without_text(quote.as_deref().unwrap_or(line), self.message)
+            ..Self::without_text(quote.as_deref().unwrap_or(&line), self.message)
         }
     }
 
@@ -76,8 +79,6 @@ impl fmt::Display for ScenarioError {
 
 impl std::error::Error for ScenarioError {}
 
-pub(super) type ParseResult<T> = Result<T, ScenarioError>;
-
 /// The source text that is being parsed.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SourceText<'a> {
@@ -87,31 +88,6 @@ pub(super) struct SourceText<'a> {
     pub text: &'a str,
     /// The number of bytes that precede `text` in the parser's input.
     pub prefix_length: usize,
-}
-
-/// Computes line numbers for spans that arrive in source order. Each byte is scanned only once,
-/// regardless of the number of spans.
-#[derive(Debug, Default)]
-pub(super) struct LineCounter {
-    position: usize,
-    line: u32,
-}
-
-impl LineCounter {
-    pub(super) fn next(&mut self, source: SourceText<'_>, span: &Range<usize>) -> u32 {
-        let (from, _) = source.range(span);
-        let between = source.text.as_bytes().get(self.position..from);
-        self.line = match between {
-            Some(between) => {
-                self.line.max(1)
-                    + u32::try_from(between.iter().filter(|byte| **byte == b'\n').count())
-                        .unwrap_or(u32::MAX)
-            }
-            None => source.line(span),
-        };
-        self.position = from;
-        self.line
-    }
 }
 
 impl<'a> SourceText<'a> {
@@ -129,11 +105,6 @@ impl<'a> SourceText<'a> {
             position
         };
         (clamp(span.start), clamp(span.end).max(clamp(span.start)))
-    }
-
-    pub(super) fn slice(self, span: &Range<usize>) -> &'a str {
-        let (from, to) = self.range(span);
-        self.text.get(from..to).unwrap_or_default()
     }
 
     pub(super) fn line(self, span: &Range<usize>) -> u32 {

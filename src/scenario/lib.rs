@@ -1,83 +1,82 @@
 //! Scenarios, which describe the cluster, the clients and the faults of a run. A scenario is either
 //! parsed from TOML or built in code.
 //!
-//! [`Scenario::read`] parses TOML text into a [`Scenario`] with all defaults filled in. The parser
-//! is strict, and reports the first problem as a [`ScenarioError`] with a location and a
-//! suggestion. [`Scenario::errors`] reports all problems. `book/src/manual/scenario-format.md` describes
-//! the format by example.
+//! A [`ScenarioFile`] holds the keys that a user wrote or a program built. Resolving it gives a
+//! [`Scenario`] with all defaults filled in, or every [`ScenarioError`] with its location and a
+//! suggestion. `book/src/manual/scenario-format.md` describes the format by example.
 //!
 //! | module | content |
 //! |---|---|
-//! | `format` | Defines every key and the type of its value. The parser rejects other keys, and [`schema`] generates the JSON Schema. |
-//! | `fault` | Contains the fault, which is derived from the declarations of all kinds of fault. |
-//! | `fault_kinds` | Lists every kind of fault with its key, its targets and its ending. |
-//! | `parser` | Parses the tables in order, with one file per table. `scope` holds the names that the tables can refer to. |
-//! | `model` | Contains the parsed data types, and derives the guarantees that the checks enforce. |
-//! | `origin` | Contains the keys that a scenario was read from, from which its changed copies are derived. |
-//! | `changes` | Applies `--set`, `--fault`, `--choose` and the settings in `[[rules]]`. |
-//! | `value` | Contains [`Document`], the tree of typed values that the parser reads and that programs edit. |
+//! | [`mod@file`] | Declares every key with its documentation and its bounds, from which [`schema`] is derived. |
+//! | `text` | Reads a text into that value, and writes a value without losing a user's comments. |
 //! | `migration` | Turns the scenario of an earlier release into a current one. |
-//! | `builder` | Contains the builder. |
+//! | `builder` | Builds the value in code. |
+//! | `change` | Applies `--set`, `--fault` and the settings in `[[rules]]` to the value. |
+//! | `resolve` | Fills in the defaults and validates the value, with one file per table. |
+//! | `model`, `fault` | Contain the resolved types, and derive the guarantees that the checks enforce. |
+//! | `origin` | Keeps the value of a resolved scenario, from which its changed copies are derived. |
 //!
-//! To add a scenario key, declare it in its table, such as `format/tables.rs`. Add a field to
-//! [`Scenario`] or to one of its parts, and set that field in `assemble` (`parser/read.rs`). If no
-//! other key depends on a new top-level key, list it in `INDEPENDENT` (`parser/all_errors.rs`). A
-//! test requires an example of every key in `book/src/manual/scenario-format.md`.
-//!
-//! Clients always use the same Kafka release as the cluster. Mixed releases are not modeled.
+//! To add a key, add a field to its table in `file`, and use it in `resolve`. A test requires an
+//! example of every key in `book/src/manual/scenario-format.md`.
 
 mod builder;
-mod changes;
+mod change;
 mod embedded;
 mod error;
 mod fault;
 #[doc(hidden)]
-pub mod fault_kinds;
-mod format;
+pub mod file;
 #[doc(hidden)]
 pub mod internal;
 mod listing;
 mod migration;
 mod model;
 mod origin;
-mod parser;
-mod value;
+mod problem;
+mod resolve;
+mod text;
 
 #[doc(hidden)]
-pub use format::admin_commands::{ADMIN_TIMEOUT, admin_command_text, permission_text};
+pub use change::{Change, Faults, Key, Scope};
 #[doc(hidden)]
-pub use format::canonical::run_text;
+pub use fault::admin_commands::{ADMIN_TIMEOUT, admin_command_text, permission_text};
 #[doc(hidden)]
-pub use format::limits::FAULTS_MAX;
-#[doc(hidden)]
-pub use format::passwords::without_passwords;
+pub use fault::kinds as fault_kinds;
+pub use file::ScenarioFile;
 #[doc(hidden)]
 pub use origin::Origin;
-use parser::chaos::CHAOS_KINDS;
-pub use parser::disk_faults::disk_fault_name;
-use parser::read::KINDS;
 #[doc(hidden)]
-pub use parser::units::{format_time, time as read_time};
+pub use resolve::limits::FAULTS_MAX;
+#[doc(hidden)]
+pub use resolve::units::format_time;
+#[doc(hidden)]
+pub use text::canonical::run_text;
+#[doc(hidden)]
+pub use text::passwords::without_passwords;
+#[doc(hidden)]
+pub use text::read::BYTES_MAX;
+pub use text::read::ScenarioText;
+pub use tribunal_model::event::MessageSpec;
+#[doc(hidden)]
+pub use tribunal_model::units::time as read_time;
 
 pub use builder::client_builders::{Commit, ConsumerBuilder, ProducerBuilder};
 pub use builder::fault_builder::FaultBuilder;
 pub use builder::scenario_builder::ScenarioBuilder;
-pub use builder::table_builders::TopicBuilder;
 pub use builder::target;
+pub use builder::topic_builder::TopicBuilder;
 #[doc(hidden)]
 pub use embedded::FILES as BOOK_FILES;
 pub use embedded::{
     CHAOS, EXERCISES, FIGURES, FOUND, LESSONS, MUSEUM, USE_CASES, builtin_scenarios, embedded,
 };
 pub use error::ScenarioError;
-pub use format::schema::schema;
+pub use file::schema::schema;
 pub use migration::current_setting_name;
 #[doc(hidden)]
 pub use model::fault_model::FailureTimeouts;
 pub use model::fault_model::{FaultModel, FaultModelError};
-pub use model::faults::{
-    Chaos, ChaosKind, ClientAction, FileKind, FileSpec, MessageSpec, Role, Trigger, When,
-};
+pub use model::faults::{Chaos, ChaosKind, ClientAction, FileKind, FileSpec, Role, Trigger, When};
 pub use model::geography::{ClusterLink, Geography, Region};
 pub use model::guide_model::{ConsumerSelector, GuideStepSpec, Measure, QuestionSpec};
 #[doc(hidden)]
@@ -98,15 +97,13 @@ pub use model::types::{
     Load, NetworkSpec, ProcessingGuarantee, ProducerSpec, RuleBlock, Scenario, ScenarioKind,
     ServerSpec, ServiceSpec, Vary,
 };
-pub use parser::client_names::is_reserved;
-pub use parser::expect::CHECKS;
-pub use parser::pair::ScenarioFile;
 #[doc(hidden)]
-pub use parser::read::{BYTES_MAX, DURATION_MAX};
-pub use parser::response_faults::{
+pub use resolve::assemble::DURATION_MAX;
+pub use resolve::client_names::is_reserved;
+pub use resolve::expect::CHECKS;
+pub use resolve::response_faults::{
     RESPONSE_FAULT_APIS, WITH_GROUP, WITH_TOPICS, response_fault_apis,
 };
-pub use parser::security::is_user_name;
-pub use parser::swarm::Omissions;
+pub use resolve::security::is_user_name;
+pub use resolve::swarm::Omissions;
 pub use tribunal_model::protocol::NewTopic;
-pub use value::{Document, Literal};

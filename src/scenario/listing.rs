@@ -37,8 +37,8 @@ fn string(text: &str, key: &str) -> String {
             Some(inside) => inside.find("\"\"\"\n")? + 6,
             None => rest.find('\n').unwrap_or(rest.len()),
         };
-        let value = toml::de::DeValue::parse(rest.get(..length)?).ok()?;
-        Some(value.get_ref().as_str()?.to_owned())
+        let value: toml_edit::Value = rest.get(..length)?.parse().ok()?;
+        Some(value.as_str()?.to_owned())
     };
     read().unwrap_or_default()
 }

@@ -405,7 +405,7 @@ impl Setup {
                 .iter()
                 .map(|process| (process.id, process.name.clone()))
                 .collect(),
-            faults: scenario.faults.iter().map(|fault| fault.text.clone()).collect(),
+            faults: scenario.faults.iter().map(|fault| fault.description.clone()).collect(),
         }
     }
 

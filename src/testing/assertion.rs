@@ -97,7 +97,7 @@ impl Subject<'_> {
                 // The scenario's text alone must reproduce the run. A scenario that cannot be
                 // expressed as text keeps its text.
                 let in_text = scenario
-                    .with_settings_in_text()
+                    .as_one_file(failure.seed)
                     .and_then(|scenario| scenario.with_seed(failure.seed));
                 report(
                     in_text.unwrap_or_else(|_| Scenario { seed: failure.seed, ..scenario.clone() }),

@@ -20,10 +20,12 @@ use super::whole_test::TestScope;
 use proptest::prelude::*;
 
 use super::generated::GeneratedScenario;
+use crate::event::DiskFault;
 use crate::ids::ProcessId;
-
-use crate::scenario::fault_kinds::duration_key;
-use crate::scenario::{ChaosKind, Document, Scenario, When};
+use crate::scenario::file::{
+    ClockJump, DiskFailure, FaultEntry, LinkDelay, LinkShare, Percent, SignedTime, Time, Word,
+};
+use crate::scenario::{ChaosKind, Scenario, When};
 use crate::time::{Duration, Instant};
 
 /// The fault kinds that [`faults_for`] generates, simplest first.
@@ -99,7 +101,9 @@ pub fn faults_for(scenario: &Scenario) -> impl Strategy<Value = GeneratedScenari
 ///     .build()?;
 /// let crashes = testing::faults_of(&shop, &[ChaosKind::ClientCrash]);
 /// proptest!(testing::config(20), |(scenario in crashes)| {
-///     prop_assert!(scenario.faults.iter().all(|fault| fault.text.contains("crash shipping")));
+///     for fault in &scenario.faults {
+///         prop_assert!(fault.description.to_string().contains("shipping crashes"));
+///     }
 /// });
 /// # Ok::<(), tribunal::ScenarioError>(())
 /// ```
@@ -174,50 +178,67 @@ pub(super) fn with_faults(
     let kinds: Vec<_> =
         kinds.iter().filter(|kind| !targets.for_kind(**kind).is_empty()).copied().collect();
     let mut schedule = FaultSchedule::from_scenario(scenario);
-    let mut faults: Vec<(Duration, Document)> = Vec::new();
+    let mut faults: Vec<FaultEntry> = Vec::new();
     for params in samples {
         let Some(kind) = kinds.get(params.kind % kinds.len().max(1)).copied() else { continue };
         let targets = targets.for_kind(kind);
         let Some([target, b]) = targets.get(params.target % targets.len().max(1)) else { continue };
         let Some(time) = schedule.reserve(params, kind) else { continue };
-        faults.push((time.start, table(kind, target, b, &time)));
+        faults.push(entry(kind, target, b, &time));
     }
-    faults.sort_by(|(a_time, a), (b_time, b)| (a_time, a.text()).cmp(&(b_time, b.text())));
+    faults.sort_by_cached_key(|fault| (fault.at, fault.one_line()));
     // All names and times come from the scenario, so an error here is a bug in this module.
-    GeneratedScenario::with_entries(
-        scenario,
-        faults.into_iter().map(|(_, table)| ("faults", table)).collect(),
-    )
-    .unwrap_or_else(|error| panic!("a generated fault is invalid: {error}"))
+    scenario
+        .with_faults(faults)
+        .map(GeneratedScenario::new)
+        .unwrap_or_else(|error| panic!("a generated fault is invalid: {error}"))
 }
 
 /// Returns the keys of one fault.
-fn table(kind: ChaosKind, target: &str, other: &str, time: &Range<Duration>) -> Document {
-    let (fault, duration) =
-        (Document::from_entry("at", time.start), Duration(time.end.0 - time.start.0));
-    let link = Document::from_entry("from", target).with("to", other);
-    let fault = match kind {
-        ChaosKind::Crash | ChaosKind::ClientCrash => fault.with("crash", target),
-        ChaosKind::Power => fault.with("power-off", target),
-        ChaosKind::ShutDown | ChaosKind::ClientClose => fault.with("shutdown", target),
-        ChaosKind::Pause | ChaosKind::ClientPause => fault.with("pause", target),
-        ChaosKind::Flap => fault.with("cut", vec![target, other]).with("flap-every", "100ms"),
-        ChaosKind::Loss => fault.with("loss", link.with("percent", 20)),
-        ChaosKind::Delay => fault.with("delay", link.with("by", "100ms")),
-        ChaosKind::Jitter => fault.with("delay", link.with("by", "1ms").with("up-to", "200ms")),
-        ChaosKind::Stalls => fault.with(
-            "disk",
-            Document::from_entry("of", target).with("fault", "stalls").with("stall", "300ms"),
-        ),
+fn entry(kind: ChaosKind, target: &str, other: &str, time: &Range<Duration>) -> FaultEntry {
+    let duration = Duration(time.end.0 - time.start.0);
+    let millis = |count| Time(Duration::from_millis(count));
+    let (from, to) = (target.into(), other.into());
+    let mut fault = FaultEntry::default().at(time.start);
+    match kind {
+        ChaosKind::Crash | ChaosKind::ClientCrash => fault.crash = Some(from),
+        ChaosKind::Power => fault.power_off = Some(from),
+        ChaosKind::ShutDown | ChaosKind::ClientClose => fault.shutdown = Some(from),
+        ChaosKind::Pause | ChaosKind::ClientPause => fault.pause = Some(from),
+        ChaosKind::Flap => {
+            fault.cut = Some([from, to]);
+            fault.flap_every = Some(millis(100));
+        }
+        ChaosKind::Loss => {
+            let percent = Percent(200_000);
+            fault.loss = Some(LinkShare { from, to, percent, ..LinkShare::default() });
+        }
+        ChaosKind::Delay => {
+            fault.delay = Some(LinkDelay { from, to, by: millis(100), ..LinkDelay::default() });
+        }
+        ChaosKind::Jitter => {
+            let (by, up_to) = (millis(1), Some(millis(200)));
+            fault.delay = Some(LinkDelay { from, to, by, up_to, ..LinkDelay::default() });
+        }
+        ChaosKind::Stalls => {
+            fault.disk = Some(DiskFailure {
+                of: from,
+                fault: Word(DiskFault::Stalled),
+                file: None,
+                times: None,
+                stall: Some(millis(300)),
+                capacity: None,
+            });
+        }
         // A clock jump has no duration, so the generated duration is used as the size of the jump.
         ChaosKind::ClockJump => {
-            return fault
-                .with("clock-jump", Document::from_entry("process", target).with("by", duration));
+            let by = SignedTime(duration.0.cast_signed());
+            fault.clock_jump = Some(ClockJump { process: from, by });
+            return fault;
         }
-        _ => fault.with("cut", vec![target, other]),
-    };
-    let end = duration_key(&fault).expect("each of these faults has a duration");
-    fault.with(end, duration)
+        _ => fault.cut = Some([from, to]),
+    }
+    fault.lasting(duration)
 }
 
 /// The possible fault targets, simplest first. Each fault target is stored as two strings. For a

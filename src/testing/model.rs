@@ -4,6 +4,7 @@ use proptest::prelude::*;
 
 use super::generated::GeneratedScenario;
 use super::whole_test::TestScope;
+use crate::scenario::file::RecordRate;
 use crate::scenario::{FaultModel, Scenario};
 use crate::trial::search::RandomCases;
 
@@ -60,18 +61,17 @@ pub fn faults_in(
 }
 
 fn with_lower_rates(scenario: &Scenario, halvings: usize) -> Option<Scenario> {
-    let mut keys = (halvings > 0).then(|| scenario.document())??;
-    keys.edit_tables("producers", |table| {
-        let producer = scenario
-            .producers
-            .iter()
-            .find(|producer| table.string("id") == Some(&producer.setup.name));
-        if let Some(load) = producer.and_then(|producer| producer.load).filter(|load| load.rate > 1)
-        {
-            table.edit_existing_table("load", |keys| {
-                keys.set("rate", (load.rate >> halvings).max(1));
-            });
+    if halvings == 0 {
+        return None;
+    }
+    let lowered = scenario.edited(|file| {
+        for entry in &mut file.producers {
+            let producer = scenario.producers.iter().find(|it| it.setup.name == entry.id);
+            let rate = producer.and_then(|producer| producer.load).map(|load| load.rate);
+            if let (Some(load), Some(rate @ 2..)) = (&mut entry.load, rate) {
+                load.rate = RecordRate::per_second((rate >> halvings).max(1));
+            }
         }
     });
-    Some(scenario.copy_edits_to(keys.sorted().ok()?.read_generated(&scenario.file).ok()?))
+    lowered.ok()
 }

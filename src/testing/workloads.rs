@@ -4,15 +4,27 @@ use super::whole_test::TestScope;
 use proptest::prelude::*;
 
 use super::generated::GeneratedScenario;
+use crate::client::application::CommitMode;
+use crate::scenario::Scenario;
+use crate::scenario::file::{
+    ConsumerEntry, LoadTable, ProcessingTable, ProducerEntry, RecordRate, Time, TransactionsTable,
+    Word, config,
+};
 use crate::scenario::internal::with_allowed;
-use crate::scenario::{Document, Scenario};
+use crate::time::Duration;
 
 /// The producer modes, simplest first. Each entry holds the producer's `acks` and whether the
 /// producer uses transactions.
 const PRODUCER_MODES: [(Option<&str>, bool); 4] =
     [(None, false), (Some("1"), false), (Some("0"), false), (None, true)];
 /// The consumer commit modes, which are described under `commit` in `book/src/manual/scenario-format.md`.
-const COMMIT_MODES: [&str; 5] = ["after", "each", "auto", "after-async", "before"];
+const COMMIT_MODES: [CommitMode; 5] = [
+    CommitMode::AfterProcessing,
+    CommitMode::EachRecord,
+    CommitMode::Auto,
+    CommitMode::AfterProcessingAsync,
+    CommitMode::BeforeProcessing,
+];
 const PROTOCOLS: [&str; 2] = ["classic", "consumer"];
 
 #[derive(Clone, Debug)]
@@ -31,7 +43,7 @@ struct ProducerParams {
 #[derive(Clone, Copy, Debug)]
 struct GroupParams {
     topic: usize,
-    members: u32,
+    members: u16,
     commit: usize,
     protocol: usize,
     reads_committed: bool,
@@ -40,7 +52,7 @@ struct GroupParams {
 pub(super) fn params_strategy() -> impl Strategy<Value = LoadParams> + use<> {
     let producer = (0..2_usize, 0..PRODUCER_MODES.len(), 1..=100_u32);
     let producer = producer.prop_map(|(topic, mode, rate)| ProducerParams { topic, mode, rate });
-    let group = (0..2_usize, 1..=3_u32, 0..COMMIT_MODES.len(), 0..PROTOCOLS.len(), any::<bool>());
+    let group = (0..2_usize, 1..=3_u16, 0..COMMIT_MODES.len(), 0..PROTOCOLS.len(), any::<bool>());
     let group = group.prop_map(|(topic, members, commit, protocol, reads_committed)| GroupParams {
         topic,
         members,
@@ -67,7 +79,7 @@ pub(super) fn with_load(scenario: &Scenario, load: &LoadParams) -> GeneratedScen
     };
     // The consumer group protocol (KIP-848) requires Kafka 4.0 or later.
     let has_new_protocol = scenario.cluster.release.is_none_or(|release| release.major >= 4);
-    let (mut tables, mut allowed) = (Vec::new(), Vec::new());
+    let (mut producers, mut consumers, mut allowed) = (Vec::new(), Vec::new(), Vec::new());
     for (producer, id) in load.producers.iter().zip(unused_ids('p')) {
         let Some(topic) = topic(producer.topic) else { continue };
         let (acks, has_transactions) =
@@ -75,50 +87,57 @@ pub(super) fn with_load(scenario: &Scenario, load: &LoadParams) -> GeneratedScen
         if acks.is_some() {
             allowed.extend(["lost", "duplicates", "reordered"].map(str::to_owned));
         }
-        let mut keys = Document::from_entry("id", &id)
-            .with("topic", topic)
-            .with("load", Document::from_entry("rate", producer.rate));
+        let rate = RecordRate::per_second(producer.rate);
+        let mut entry = ProducerEntry {
+            id,
+            topic: topic.to_owned(),
+            load: Some(LoadTable { rate, ..LoadTable::default() }),
+            config: config(acks.map(|acks| ("acks", acks))),
+            ..ProducerEntry::default()
+        };
         if has_transactions {
-            keys = keys.with(
-                "config",
-                Document::from_entry("transactional.id", id).with("transaction.timeout.ms", 3000),
-            );
-            keys = keys.with(
-                "transactions",
-                Document::from_entry("every", "200ms").with("records", 50).with("abort-every", 4),
-            );
+            entry.config =
+                config([("transactional.id", &*entry.id), ("transaction.timeout.ms", "3000")]);
+            entry.transactions = Some(TransactionsTable {
+                every: Some(Time(Duration::from_millis(200))),
+                records: Some(50),
+                abort_every: Some(4),
+            });
         }
-        tables.push((
-            "producers",
-            keys.with_some("config", acks.map(|acks| Document::from_entry("acks", acks))),
-        ));
+        producers.push(entry);
     }
     for (group, id) in load.groups.iter().zip(unused_ids('c')) {
         let Some(topic) = topic(group.topic) else { continue };
-        let commit = COMMIT_MODES.get(group.commit).copied().unwrap_or_default();
-        allowed.extend((commit == "before").then(|| "skipped".to_owned()));
+        let commit = COMMIT_MODES.get(group.commit).copied();
+        allowed
+            .extend((commit == Some(CommitMode::BeforeProcessing)).then(|| "skipped".to_owned()));
         let protocol = PROTOCOLS
             .get(group.protocol)
             .filter(|_| has_new_protocol)
             .copied()
             .unwrap_or("classic");
-        let config =
-            Document::from_entry("auto.offset.reset", "earliest").with("group.protocol", protocol);
-        let config =
-            config.with_some("isolation.level", group.reads_committed.then_some("read_committed"));
-        let keys = Document::from_entry("id", &id)
-            .with("count", group.members)
-            .with("group", format!("group-{id}"));
-        tables.push((
-            "consumers",
-            keys.with("topics", vec![topic])
-                .with("processing", Document::from_entry("commit", commit))
-                .with("config", config),
-        ));
+        let mut settings = vec![("auto.offset.reset", "earliest"), ("group.protocol", protocol)];
+        settings.extend(group.reads_committed.then_some(("isolation.level", "read_committed")));
+        let processing = ProcessingTable { commit: commit.map(Word), ..ProcessingTable::default() };
+        consumers.push(ConsumerEntry {
+            group: Some(format!("group-{id}")),
+            id,
+            count: Some(group.members),
+            topics: Some(vec![topic.to_owned()]),
+            processing: Some(processing),
+            config: config(settings),
+            ..ConsumerEntry::default()
+        });
     }
     // All names come from the scenario, so an error here is a bug in this module.
     with_allowed(scenario, &allowed)
-        .and_then(|scenario| GeneratedScenario::with_entries(&scenario, tables))
+        .and_then(|scenario| {
+            scenario.edited(|file| {
+                file.producers.extend(producers);
+                file.consumers.extend(consumers);
+            })
+        })
+        .map(GeneratedScenario::new)
         .unwrap_or_else(|error| panic!("the generated workload is invalid: {error}"))
 }
 

@@ -18,7 +18,7 @@ use xxhash_rust::xxh64::Xxh64;
 use super::attachments;
 use super::container::{self, ContainerError, ContainerWriter, Kind};
 use super::privacy::Values;
-use super::recorder::CHECKPOINT_EVENTS;
+use super::recorder::{CHECKPOINT_EVENTS, is_hashed};
 use super::trace::{Source, Trace, is_run_end};
 use super::{FORMAT, PROGRAM};
 use tribunal_model::error::StorageError;
@@ -231,7 +231,7 @@ impl Trace {
             let used = before.len() - body.len();
             // The hash must not depend on the build that recorded the run, so do not hash the
             // source location index that follows each event.
-            if !has_ended {
+            if !has_ended && is_hashed(&event) {
                 hasher.update(before.get(..used).unwrap_or_default());
                 has_ended = is_run_end(&event);
             }

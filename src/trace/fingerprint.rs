@@ -22,8 +22,7 @@ const UNKNOWN: &str = "x";
 
 /// A digest of the type, the time and the cause of every event in the scripted part of a run.
 ///
-/// Unlike the trace hash, the digest does not depend on the program's version or the scenario's
-/// description, and a search can compute it without encoding the events.
+/// Unlike the trace hash, a search can compute it without encoding the events.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RunDigest {
     state: u64,

@@ -32,7 +32,6 @@ pub mod diff;
 #[doc(hidden)]
 pub mod excerpt;
 mod failure_cause;
-mod fault_declarations;
 #[doc(hidden)]
 pub mod file;
 pub mod find;

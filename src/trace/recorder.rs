@@ -16,7 +16,7 @@ use tribunal_model::sorted::SortedMap;
 use xxhash_rust::xxh64::Xxh64;
 
 use super::trace::{Source, Trace, is_run_end};
-use tribunal_model::event::Event;
+use tribunal_model::event::{Event, Fact, WorldFact};
 use tribunal_model::internal::source_path;
 
 /// The number of events between two hash checkpoints. The checkpoints make it possible to compare
@@ -63,7 +63,7 @@ impl Recorder {
             self.count,
             "trace steps must be consecutive, starting at 0"
         );
-        if !self.has_ended {
+        if !self.has_ended && is_hashed(event) {
             event.put(&mut self.pending);
             self.has_ended = is_run_end(event);
         }
@@ -128,6 +128,12 @@ impl Recorder {
         self.hasher.update(&self.pending);
         self.pending.clear();
     }
+}
+
+/// The first event repeats the scenario's text and the program's version. The hash omits it, so that
+/// editing a description does not change the hash.
+pub(crate) fn is_hashed(event: &Event) -> bool {
+    !matches!(event.fact, Fact::World(WorldFact::RunStarted { .. }))
 }
 
 /// Returns the distinct source locations in order of first use, and each event's index into that

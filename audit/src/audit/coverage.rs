@@ -60,7 +60,8 @@ impl Coverage {
     }
 
     fn omitted_producers(&self, audited: &[String]) -> Vec<Target> {
-        let all = self.whole.document().unwrap_or_default().names("producers", "id");
-        all.into_iter().filter(|id| !audited.contains(id)).map(Target::Producer).collect()
+        let all = self.whole.value().unwrap_or_default().producers;
+        let ids = all.into_iter().map(|producer| producer.id);
+        ids.filter(|id| !audited.contains(id)).map(Target::Producer).collect()
     }
 }

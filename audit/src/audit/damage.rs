@@ -158,7 +158,7 @@ impl Subject {
         }
         let recovery_time =
             cluster.measure(failure, seed).map_or(RECOVERY_TIMES[0], |run| run.recovery_time);
-        Ok(cluster.plan(failure, seed)?.scenario(recovery_time).sorted_text())
+        Ok(cluster.plan(failure, seed)?.scenario(recovery_time).to_toml())
     }
 }
 

@@ -11,8 +11,12 @@
 use tribunal_console::problem::Problem;
 use tribunal_core::event::ApiKey;
 use tribunal_core::ids::{BrokerId, ProcessId};
-use tribunal_core::scenario::internal::{Effect, NamedFault, Rate};
-use tribunal_core::scenario::{ConsumerSpec, Document, Literal, MessageSpec, format_time};
+use tribunal_core::scenario::file::{
+    AdminEntry, ConsumerCall, ConsumerEntry, FaultEntry, LoadTable, OneOrMore, RecordRate, Seed,
+    SendEntry, Time,
+};
+use tribunal_core::scenario::internal::{Effect, Rate};
+use tribunal_core::scenario::{ConsumerSpec, MessageSpec, ScenarioFile};
 use tribunal_core::sorted::{SortedMap, StableSort};
 use tribunal_core::time::Duration;
 
@@ -69,14 +73,19 @@ fn names<T: ToString>(processes: impl IntoIterator<Item = T>) -> Vec<String> {
     processes.into_iter().map(|process| process.to_string()).collect()
 }
 
-fn stop(effect: Effect, victims: impl Into<Literal>, at: Duration, outage: Duration) -> NamedFault {
-    NamedFault::on(effect, victims).at(at).lasting(outage)
+fn stop(
+    effect: &Effect,
+    victims: impl Into<OneOrMore>,
+    at: Duration,
+    outage: Duration,
+) -> FaultEntry {
+    FaultEntry::on(effect, victims).at(at).lasting(outage)
 }
 
-fn lost_fetches(from: Vec<String>, to: BrokerId, at: Duration, until: Duration) -> NamedFault {
+fn lost_fetches(from: Vec<String>, to: BrokerId, at: Duration, until: Duration) -> FaultEntry {
     let only = Some(MessageSpec { api: ApiKey::Fetch, is_response: false });
     let loss = Effect::Loss { rate: Rate::from_percent(100), only };
-    NamedFault::between(loss, from, to.to_string()).at(at).lasting(Duration(until.0 - at.0))
+    FaultEntry::between(&loss, from, to.to_string()).at(at).lasting(Duration(until.0 - at.0))
 }
 
 /// Returns whether a consumer can commit the offset of a record that it is still processing, as
@@ -145,47 +154,50 @@ impl AuditedCluster {
 
     /// Returns the scenario without faults. Each producer writes to every partition at the start
     /// and at `until`, and sends one more record at each of the times in `burst`.
-    pub fn with_load(&self, burst: &[Duration], until: Duration, duration: Duration) -> Document {
+    pub fn with_load(
+        &self,
+        burst: &[Duration],
+        until: Duration,
+        duration: Duration,
+    ) -> ScenarioFile {
         let from = self.after_start(LOAD_START);
-        let rate = i64::try_from(1_000_000 / self.seconds(1).0).unwrap_or(1);
-        let load = Document::from_entry("from", format_time(from))
-            .with("until", format_time(until))
-            .with("rate", rate);
-        let start = format_time(self.seconds(CLIENTS_START));
-        let mut table = self.table.clone();
-        table.edit_tables("producers", |producer| {
-            let partitions = self.partition_count(producer.string("topic").unwrap_or_default());
-            let id = producer.string("id").unwrap_or_default();
+        let rate = u32::try_from(1_000_000 / self.seconds(1).0).unwrap_or(1);
+        let load = LoadTable {
+            from: Some(Time(from)),
+            until: Some(Time(until)),
+            rate: RecordRate::per_second(rate),
+            ..LoadTable::default()
+        };
+        let start = Some(Time(self.seconds(CLIENTS_START)));
+        let mut file = self.file.clone();
+        for producer in &mut file.producers {
+            let partitions = self.partition_count(&producer.topic);
             let times = (0..partitions)
                 .map(|_| from)
                 .chain(burst.iter().copied())
                 .chain((0..partitions).map(|_| until));
-            let mut records = Vec::new();
             for (number, at) in (0_u64..).zip(times) {
-                let partition = i64::try_from(number % partitions).unwrap_or(0);
-                records.push(
-                    Document::from_entry("at", at)
-                        .with("key", format!("r{number}"))
-                        .with("value", id)
-                        .with("partition", partition),
-                );
+                producer.send.push(SendEntry {
+                    at: Time(at),
+                    key: Some(format!("r{number}")),
+                    value: Some(producer.id.clone()),
+                    partition: u32::try_from(number % partitions).ok(),
+                    ..SendEntry::default()
+                });
             }
-            producer.set("start", &start);
-            producer.set("load", load.clone());
-            producer.set("send", records);
-        });
-        table.edit_tables("consumers", |consumer| {
-            consumer.set("start", &start);
+            producer.start = start;
+            producer.load = Some(load.clone());
+        }
+        for consumer in &mut file.consumers {
+            consumer.start = start;
             // Processing takes time, so that a consumer can crash between processing a record and
             // committing its offset.
-            consumer.edit_table("processing", |processing| {
-                let has_worker =
-                    processing.get("hands-over").is_some_and(|value| value.sorted_text() == "true");
-                processing.set_default("per-record", if has_worker { "40ms" } else { "3ms" });
-            });
-        });
-        table.set("duration", format_time(duration));
-        table
+            let processing = consumer.processing.get_or_insert_default();
+            let millis = if processing.hands_over == Some(true) { 40 } else { 3 };
+            processing.per_record.get_or_insert(Time(Duration::from_millis(millis)));
+        }
+        file.duration = Time(duration);
+        file
     }
 
     pub fn plan(&self, failure: Failure, seed: u64) -> Result<RunPlan<'_>, Problem> {
@@ -393,49 +405,48 @@ impl RunPlan<'_> {
     }
 
     /// Adds the commits on assignment to an entry of `[[consumers]]`.
-    fn add_initial_commits(&self, consumer: &mut Document) {
+    fn add_initial_commits(&self, consumer: &mut ConsumerEntry) {
         let mut commits = Vec::new();
         for (member, crash) in &self.consumer_crashes {
-            if self.cluster.commits_on_assignment(consumer.string("id").unwrap_or_default(), member)
-            {
+            if self.cluster.commits_on_assignment(&consumer.id, member) {
                 let at = Duration(crash.0 - self.cluster.seconds(1).0 / 2);
-                commits.push(Document::from_entry("at", at).with("commit", true));
+                commits.push(ConsumerCall {
+                    at: Time(at),
+                    commit: Some(true),
+                    ..ConsumerCall::default()
+                });
             }
         }
         if !commits.is_empty() {
-            consumer.set("do", commits);
+            consumer.r#do = Some(commits);
         }
     }
 
-    pub fn scenario(&self, recovery_time: u64) -> Document {
+    pub fn scenario(&self, recovery_time: u64) -> ScenarioFile {
         let cluster = self.cluster;
         let probes = self.probe_time(recovery_time);
         // The client summary reports a record as unread only after 5 s, in every profile.
         let end = probes.plus(cluster.linger()).plus(Duration::from_secs(SETTLE_TIME));
         let end = self.empty_restart().map_or(end, |restart| Duration(restart.0 + 1_000));
-        let mut table = cluster.with_load(&self.burst(), probes, end);
+        let mut file = cluster.with_load(&self.burst(), probes, end);
         if self.failure == Failure::NewConsumerCrash {
-            table.edit_tables("consumers", |consumer| self.add_initial_commits(consumer));
+            for consumer in &mut file.consumers {
+                self.add_initial_commits(consumer);
+            }
         }
-        let topic = cluster.scenario.topics.first().map_or("", |topic| &topic.name);
-        table.set(
-            "admin",
-            vec![
-                Document::from_entry("at", probes)
-                    .with("do", format!("set topic {topic} delete.retention.ms=86400001")),
-            ],
-        );
-        if self.empty_restart().is_some() {
-            table.remove("admin");
+        if self.empty_restart().is_none() {
+            let topic = cluster.scenario.topics.first().map_or("", |topic| &topic.name);
+            let command = format!("set topic {topic} delete.retention.ms=86400001");
+            file.admin.push(AdminEntry { at: Time(probes), r#do: command });
         }
-        table.set("name", format!("audit-{}", self.failure.name()));
-        table.set("seed", i64::try_from(self.seed).unwrap_or(i64::MAX));
+        file.name = format!("audit-{}", self.failure.name());
+        file.seed = Some(Seed(self.seed));
         let lag = match self.lag {
             Lag::None => "",
             Lag::Brief => " just after followers have stopped fetching",
             Lag::OutOfIsr => " after followers have fallen out of the ISR",
         };
-        table.set("story", format!("{}{lag}.", self.failure.title()));
+        file.story = Some(format!("{}{lag}.", self.failure.title()));
         let mut faults = self.faults();
         if self.lag != Lag::None {
             let last_failure = if self.failure == Failure::Overlapping {
@@ -458,32 +469,34 @@ impl RunPlan<'_> {
             let only = Some(MessageSpec { api: ApiKey::Fetch, is_response: true });
             let delay = Effect::Delay { only, by: cluster.seconds(2), up_to: None };
             let duration = Duration(self.probe_time(5).0 - self.at.0);
-            faults
-                .push(NamedFault::between(delay, brokers, consumers).at(self.at).lasting(duration));
+            faults.push(
+                FaultEntry::between(&delay, brokers, consumers).at(self.at).lasting(duration),
+            );
         }
-        table.set("faults", Vec::from_iter(faults.into_iter().map(NamedFault::into_keys)));
         if self.empty_restart().is_some() {
             // The recovery phase would otherwise restart the servers.
-            table.edit_tables("faults", |fault| fault.remove("restart-after"));
+            for fault in &mut faults {
+                fault.restart_after = None;
+            }
         }
-        table
+        ScenarioFile { faults, ..file }
     }
 
     /// Returns the faults of the failure. The first fault must have an effect for the run to count.
-    fn faults(&self) -> Vec<NamedFault> {
+    fn faults(&self) -> Vec<FaultEntry> {
         let (scenario, servers) = (&self.cluster.scenario, self.cluster.servers());
         let (victim, at, outage) = (self.victim.to_string(), self.at, self.outage());
         match self.failure {
             Failure::None => Vec::new(),
-            Failure::BrokerCrash => vec![stop(Effect::Crash, victim, at, outage)],
-            Failure::DiskLoss => vec![stop(Effect::ReplaceDisk, victim, at, outage)],
+            Failure::BrokerCrash => vec![stop(&Effect::Crash, victim, at, outage)],
+            Failure::DiskLoss => vec![stop(&Effect::ReplaceDisk, victim, at, outage)],
             Failure::RackLoss => {
                 let rack = scenario.cluster.rack_of(self.victim);
                 let is_lost = |server: &&ProcessId| {
                     **server == self.victim
                         || rack.is_some() && scenario.cluster.rack_of(**server) == rack
                 };
-                vec![stop(Effect::ReplaceDisk, names(servers.iter().filter(is_lost)), at, outage)]
+                vec![stop(&Effect::ReplaceDisk, names(servers.iter().filter(is_lost)), at, outage)]
             }
             Failure::LeaderPartition => {
                 // The clients still reach the leader, which keeps acknowledging records that need
@@ -493,22 +506,22 @@ impl RunPlan<'_> {
                 } else {
                     names(servers.iter().filter(|server| **server != self.victim))
                 };
-                vec![NamedFault::between(Effect::PARTITION, victim, others).at(at).lasting(outage)]
+                vec![FaultEntry::between(&Effect::PARTITION, victim, others).at(at).lasting(outage)]
             }
             Failure::ConsumerCrash | Failure::NewConsumerCrash => self
                 .consumer_crashes
                 .iter()
-                .map(|(name, at)| stop(Effect::Crash, name, *at, outage))
+                .map(|(name, at)| stop(&Effect::Crash, name.as_str(), *at, outage))
                 .collect(),
             Failure::RollingRestart if self.cluster.ephemeral.is_empty() => {
                 // A rolling restart has a fixed order, so the target restarts once before it,
                 // during the burst.
                 let rolling = Effect::RollingRestart { between: self.cluster.seconds(2) };
-                let rolling = NamedFault::new(rolling).at(self.after_failure(10));
-                vec![rolling, stop(Effect::ShutDown, victim, at, Duration::from_millis(10))]
+                let rolling = FaultEntry::new(&rolling).at(self.after_failure(10));
+                vec![rolling, stop(&Effect::ShutDown, victim, at, Duration::from_millis(10))]
             }
             Failure::RollingRestart if servers.len() == 1 => {
-                vec![stop(Effect::ReplaceDisk, victim, at, outage)]
+                vec![stop(&Effect::ReplaceDisk, victim, at, outage)]
             }
             Failure::RollingRestart => self.replacements(servers),
             Failure::PowerLoss => self.power_loss(&servers),
@@ -519,13 +532,13 @@ impl RunPlan<'_> {
     /// Replaces the servers one at a time, as Kubernetes does when it drains nodes. Kubernetes
     /// waits until a broker is ready, but not until it has copied its replicas. In a run with
     /// followers outside the ISR, the copying takes longer than the replacements.
-    fn replacements(&self, mut servers: Vec<ProcessId>) -> Vec<NamedFault> {
+    fn replacements(&self, mut servers: Vec<ProcessId>) -> Vec<FaultEntry> {
         servers.stable_sort_by_key(|server| *server != self.victim);
         let mut faults = Vec::new();
         for (number, server) in (0..).zip(&servers) {
             let start = number * REPLACEMENT_INTERVAL;
             faults.push(stop(
-                Effect::ShutDown,
+                &Effect::ShutDown,
                 server.to_string(),
                 self.after_failure(start),
                 self.cluster.seconds(6),
@@ -534,7 +547,7 @@ impl RunPlan<'_> {
                 continue;
             }
             faults.push(
-                NamedFault::on(Effect::ReplaceDisk, server.to_string())
+                FaultEntry::on(&Effect::ReplaceDisk, server.to_string())
                     .at(self.after_failure(start + 5)),
             );
             if self.lag == Lag::OutOfIsr && matches!(server, ProcessId::Broker(_)) {
@@ -558,7 +571,7 @@ impl RunPlan<'_> {
 
     /// Powers off all servers. Followers that left the ISR return before the other brokers, which
     /// invites an unclean election.
-    fn power_loss(&self, servers: &[ProcessId]) -> Vec<NamedFault> {
+    fn power_loss(&self, servers: &[ProcessId]) -> Vec<FaultEntry> {
         let mut groups: SortedMap<(Duration, bool), Vec<String>> = SortedMap::new();
         for server in servers {
             let is_late = self.lag == Lag::OutOfIsr
@@ -571,14 +584,14 @@ impl RunPlan<'_> {
         let mut faults = Vec::new();
         for ((outage, is_ephemeral), group) in groups {
             let effect = if is_ephemeral { Effect::ReplaceDisk } else { Effect::PowerOff };
-            faults.push(stop(effect, group, self.at, outage));
+            faults.push(stop(&effect, group, self.at, outage));
         }
         faults
     }
 
     /// Crashes an in-sync replica and then the target. The replica returns first, without the
     /// records that it missed.
-    fn overlapping_crashes(&self, servers: &[ProcessId]) -> Vec<NamedFault> {
+    fn overlapping_crashes(&self, servers: &[ProcessId]) -> Vec<FaultEntry> {
         let mut replicas = self.replicas.brokers.clone();
         replicas.stable_sort_by_key(|broker| self.lagging.contains(broker));
         let mut candidates =
@@ -586,9 +599,14 @@ impl RunPlan<'_> {
         let first = candidates.find(|server| *server != self.victim).unwrap_or(self.victim);
         let failover = self.cluster.failover_time();
         vec![
-            stop(Effect::Crash, first.to_string(), self.at, failover.plus(self.cluster.seconds(5))),
             stop(
-                Effect::Crash,
+                &Effect::Crash,
+                first.to_string(),
+                self.at,
+                failover.plus(self.cluster.seconds(5)),
+            ),
+            stop(
+                &Effect::Crash,
                 self.victim.to_string(),
                 self.at.plus(failover),
                 Duration(self.outage().0 - failover.0),

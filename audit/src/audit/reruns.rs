@@ -182,8 +182,9 @@ impl<'s> AuditRuns<'s> {
         self.procedures.get(settings_of(changes), || {
             let (before, after) = (self.cluster(&[])?, self.cluster(changes)?);
             let parts = Vec::from_iter(changes.iter().flat_map(|change| change.parts.clone()));
-            let parts =
-                self.subject.coverage.extend(&parts, &before.table.names("producers", "id"));
+            let producers =
+                Vec::from_iter(before.file.producers.iter().map(|entry| entry.id.clone()));
+            let parts = self.subject.coverage.extend(&parts, &producers);
             Some(Arc::new(Procedure::new(Transition { before: &before, after: &after }, &parts)))
         })
     }

@@ -10,7 +10,8 @@ use tribunal_core::config::{Profile, Release, TopicConfig};
 use tribunal_core::event::counted;
 use tribunal_core::ids::{BrokerId, ProcessId};
 use tribunal_core::protocol::NewTopic;
-use tribunal_core::scenario::{Document, Literal, Scenario};
+use tribunal_core::scenario::file::{AuditTable, ConsumerEntry, ProducerEntry, Time, config};
+use tribunal_core::scenario::{Scenario, ScenarioError, ScenarioFile};
 use tribunal_core::sorted::StableSort;
 use tribunal_core::sorted::{SortedMap, SortedSet};
 use tribunal_core::time::Duration;
@@ -22,24 +23,8 @@ use super::{Setting, overrides};
 use crate::import::{Defect, Gap, Notes};
 use tribunal_core::config::ProducerConfig;
 
-const RETAINED_KEYS: [&str; 12] = [
-    "audit",
-    "invalid-settings",
-    "profile",
-    "cluster",
-    "servers",
-    "variants",
-    "network",
-    "disk",
-    "regions",
-    "topics",
-    "producers",
-    "consumers",
-];
-const RETAINED_PRODUCER_KEYS: [&str; 6] =
-    ["id", "topic", "count", "kafka", "config", "transactions"];
-const RETAINED_CONSUMER_KEYS: [&str; 9] =
-    ["id", "count", "kafka", "config", "group", "instance", "topics", "pattern", "processing"];
+/// A duration that is valid with any other key. Each run replaces it.
+const PLACEHOLDER_DURATION: Duration = Duration::from_secs(30 * 86_400);
 
 /// The prefixes of the clients that the audit adds.
 const ADDED_PRODUCER: &str = "audit-producer";
@@ -59,7 +44,7 @@ const RETENTION_BYTES_THRESHOLD: i64 = 1 << 20;
 
 #[derive(Clone, Debug)]
 pub struct Subject {
-    table: Document,
+    file: ScenarioFile,
     /// The number of topics in the scenario.
     topics: usize,
     assumptions: Vec<String>,
@@ -77,7 +62,7 @@ pub struct Subject {
 /// A subject with its settings applied and its replicas placed.
 #[derive(Clone, Debug)]
 pub(super) struct AuditedCluster {
-    pub table: Document,
+    pub file: ScenarioFile,
     pub scenario: Scenario,
     /// The names of the servers that lose their data when they are replaced.
     pub ephemeral: Vec<String>,
@@ -95,11 +80,14 @@ pub(super) fn is_added_client(id: &str) -> bool {
     id.starts_with(ADDED_PRODUCER) || id == ADDED_CONSUMER
 }
 
-/// Parses a generated scenario. An error is reported without a snippet, because the user has never
-/// seen this text.
-pub(super) fn parse_scenario(table: &Document) -> Result<Scenario, Problem> {
-    Scenario::read(&table.sorted_text(), "audit")
-        .map_err(|error| Problem::Other { message: error.message, help: error.help })
+/// Resolves a generated scenario.
+pub(super) fn parse_scenario(file: &ScenarioFile) -> Result<Scenario, Problem> {
+    Scenario::from_value(file, "audit").map_err(without_snippet)
+}
+
+/// Converts an error in a generated scenario, whose text the user has never seen.
+pub(super) fn without_snippet(error: ScenarioError) -> Problem {
+    Problem::Other { message: error.message, help: error.help }
 }
 
 pub(super) fn effective_config(scenario: &Scenario, topic: &NewTopic) -> TopicConfig {
@@ -132,65 +120,45 @@ impl Subject {
                 "add a [[topics]] table",
             ));
         }
-        let mut table = scenario
-            .document()
-            .ok_or_else(|| Problem::new(format!("{} is not valid TOML", scenario.file)))?;
+        let whole = scenario.value()?;
         let mut assumptions = Vec::new();
-        let omitted: Vec<&str> =
-            ["faults", "chaos", "admin", "users", "clocks", "services", "vary"]
-                .into_iter()
-                .filter(|key| table.has(key))
-                .collect();
+        let omitted = omitted_tables(&whole);
         if !omitted.is_empty() {
             assumptions.push(format!(
                 "The audit leaves out these parts of the scenario: {}.",
                 omitted.join(", ")
             ));
         }
-        let (gaps, defects, sources) = (
-            inputs::gaps(&table, &scenario.file),
-            inputs::defects(&table),
-            inputs::sources(&table, scenario),
-        );
-        table.edit_existing_table("audit", |audit| audit.retain(|key| key == "ephemeral-storage"));
-        table.retain_tables("consumers", |consumer| !consumer.has("share-group"));
-        let is_configured = |consumer: &Document| {
-            consumer.has("group")
-                && (consumer.has("config")
-                    || consumer.has("processing")
-                    || consumer.string("group") != consumer.string("id"))
+        let gaps = inputs::gaps(&whole, &scenario.file);
+        let defects = inputs::defects(&whole);
+        let sources = inputs::sources(&whole, scenario);
+        let mut file = retained_tables(whole);
+        let is_configured = |consumer: &&ConsumerEntry| {
+            consumer.group.as_ref().is_some_and(|group| {
+                !consumer.config.is_empty()
+                    || consumer.processing.is_some()
+                    || *group != consumer.id
+            })
         };
-        let configured_consumers = table
-            .tables("consumers")
-            .filter(is_configured)
-            .filter_map(|consumer| Some(consumer.string("id")?.to_owned()))
-            .collect();
-        let early_committers = inputs::early_committers(&table, scenario);
-        table.retain(|key| RETAINED_KEYS.contains(&key));
-        table.set("name", "audit");
-        table.set("duration", "30d");
-        table.retain_tables("servers", |server| {
-            server.remove("start");
-            server.keys().count() > 1
-        });
+        let configured = file.consumers.iter().filter(is_configured);
+        let configured_consumers = configured.map(|consumer| consumer.id.clone()).collect();
+        let early_committers = inputs::early_committers(&file, scenario);
         let representatives = representatives(scenario);
         let audited_topics = representatives.values().map(String::as_str).collect();
-        keep_clients(&mut table, scenario, &audited_topics, &mut assumptions);
-        table.retain_tables("topics", |topic| {
-            topic.string("name").is_some_and(|name| audited_topics.contains(name))
-        });
-        let names: SortedSet<String> = ["producers", "consumers"]
-            .into_iter()
-            .flat_map(|list| table.names(list, "id"))
-            .collect();
+        keep_producers(&mut file, scenario, &audited_topics, &mut assumptions);
+        keep_consumers(&mut file, &audited_topics, &mut assumptions);
+        file.topics.retain(|topic| audited_topics.contains(topic.name.as_str()));
+        let mut names = SortedSet::new();
+        names.extend(file.producers.iter().map(|producer| producer.id.as_str()));
+        names.extend(file.consumers.iter().map(|consumer| consumer.id.as_str()));
         let is_known = |name: &str| {
             names.contains(name)
                 || scenario.cluster.servers().any(|server| server.to_string() == name)
                 || name.rsplit_once('-').is_some_and(|(id, _)| names.contains(id))
         };
-        table.edit_tables("regions", |region| {
-            region.retain_items("machines", |name| name.as_str().is_some_and(is_known));
-        });
+        for region in &mut file.regions {
+            region.machines.retain(|name| is_known(name));
+        }
         if audited_topics.len() < scenario.topics.len() {
             assumptions.push(format!(
                 "The audit runs {} of the scenario's {} topics, because the others differ only in \
@@ -200,7 +168,7 @@ impl Subject {
             ));
         }
         Ok(Self {
-            table,
+            file,
             topics: scenario.topics.len(),
             assumptions,
             configured_consumers,
@@ -245,23 +213,22 @@ impl Subject {
 
     /// Returns whether the scenario lists the replicas of any topic.
     pub(super) fn has_assignments(&self) -> bool {
-        self.table.tables("topics").any(|topic| topic.has("assignment"))
+        self.file.topics.iter().any(|topic| topic.assignment.is_some())
     }
 
     pub(super) fn with_settings(&self, settings: &[Setting]) -> Result<AuditedCluster, Problem> {
-        let mut table = self.table.clone();
+        let mut file = self.file.clone();
         // More replicas can need the additional brokers, whatever the order of the settings is.
         let mut ordered = Vec::from_iter(settings.iter().filter(|(key, _)| key != PARTITION_FROM));
         ordered.stable_sort_by_key(|(key, _)| key != "brokers");
-        ordered.iter().try_for_each(|(key, value)| overrides::apply(&mut table, key, value))?;
-        let unplaced = parse_scenario(&table)?;
+        ordered.iter().try_for_each(|(key, value)| overrides::apply(&mut file, key, value))?;
+        let unplaced = parse_scenario(&file)?;
         let cluster = &unplaced.cluster;
         let rack_of = |broker: &BrokerId| cluster.rack_of(ProcessId::Broker(*broker));
         let brokers: Vec<_> =
             cluster.initial_broker_ids().map(|broker| (broker, rack_of(&broker))).collect();
         let mut leaders = 0..;
-        let mut entries: Vec<Document> = table.tables("topics").collect();
-        for (entry, topic) in entries.iter_mut().zip(&unplaced.topics) {
+        for (entry, topic) in file.topics.iter_mut().zip(&unplaced.topics) {
             let mut assignment = riskiest_partitions(&topic.assignment, PARTITIONS_MAX, rack_of);
             if assignment.is_empty() {
                 let first_replicas =
@@ -280,23 +247,21 @@ impl Subject {
                     )
                 });
             }
-            let ids = |replicas: Vec<BrokerId>| {
-                replicas.into_iter().map(|broker| i64::from(broker.0)).collect::<Vec<_>>()
-            };
-            entry.retain(|key| key == "name" || key == "config");
-            entry.set("assignment", assignment.into_iter().map(ids).collect::<Vec<_>>());
+            let ids = |replicas: &Vec<BrokerId>| replicas.iter().map(|broker| broker.0).collect();
+            entry.assignment = Some(assignment.iter().map(ids).collect());
+            entry.partitions = None;
+            entry.replication_factor = None;
+            // The request that creates a topic lists these keys, and their order must not change a
+            // run.
+            entry.config.sort_unstable_keys();
         }
-        table.set("topics", entries);
         let sizes = [
             ("offsets.topic.num.partitions", cluster.config.offsets_topic_partitions),
             ("transaction.state.log.num.partitions", cluster.config.transactions_topic_partitions),
         ];
         for (key, count) in sizes {
-            overrides::set_on_all_servers(
-                &mut table,
-                key,
-                count.min(INTERNAL_PARTITIONS_MAX).into(),
-            );
+            let count = count.min(INTERNAL_PARTITIONS_MAX);
+            overrides::set_on_all_servers(&mut file, key, &count.to_string())?;
         }
         // A retention check can coincide with any outage, but with the default interval it would
         // not happen during a run.
@@ -305,15 +270,9 @@ impl Subject {
             .iter()
             .any(|topic| has_short_retention(&effective_config(&unplaced, topic)))
         {
-            overrides::set_on_all_servers(
-                &mut table,
-                "log.retention.check.interval.ms",
-                1_000.into(),
-            );
+            overrides::set_on_all_servers(&mut file, "log.retention.check.interval.ms", "1000")?;
         }
-        let ephemeral = table.table("audit").unwrap_or_default().list("ephemeral-storage");
-        let ephemeral: Vec<String> =
-            ephemeral.iter().filter_map(|name| Some(name.as_str()?.to_owned())).collect();
+        let ephemeral = file.audit.clone().unwrap_or_default().ephemeral_storage;
         if let Some(name) = ephemeral
             .iter()
             .find(|name| cluster.servers().all(|server| server.to_string() != **name))
@@ -326,7 +285,7 @@ impl Subject {
         // Controllers without persistent storage can only run in a static quorum, which accepts a
         // voter with a new disk.
         if cluster.controllers().iter().any(|voter| ephemeral.contains(&voter.to_string())) {
-            table.edit_table("variants", |variants| variants.set_default("voter-uuid", "off"));
+            file.variants.entry("voter-uuid".to_owned()).or_insert_with(|| "off".to_owned());
         }
         let side = settings.iter().rfind(|(key, _)| key == PARTITION_FROM);
         let partitions_producers = match side.map(|(_, value)| value.as_str()) {
@@ -343,13 +302,57 @@ impl Subject {
         };
         Ok(AuditedCluster {
             partitions_producers,
-            scenario: parse_scenario(&table)?,
-            table,
+            scenario: parse_scenario(&file)?,
+            file,
             ephemeral,
             configured_consumers: self.configured_consumers.clone(),
             early_committers: self.early_committers.clone(),
             all_topics: self.topics,
         })
+    }
+}
+
+/// Returns the names of the tables that the report lists as left out.
+fn omitted_tables(whole: &ScenarioFile) -> Vec<&'static str> {
+    let tables = [
+        ("faults", !whole.faults.is_empty()),
+        ("chaos", whole.chaos.is_some()),
+        ("admin", !whole.admin.is_empty()),
+        ("users", !whole.users.is_empty()),
+        ("clocks", !whole.clocks.is_empty()),
+        ("services", !whole.services.is_empty()),
+        ("vary", !whole.vary.is_empty()),
+    ];
+    tables.into_iter().filter_map(|(name, is_present)| is_present.then_some(name)).collect()
+}
+
+/// Returns the tables that describe the cluster and its clients, without the servers' start times
+/// and without share consumers.
+fn retained_tables(mut whole: ScenarioFile) -> ScenarioFile {
+    for server in &mut whole.servers {
+        server.start = None;
+    }
+    whole.servers.retain(overrides::has_overrides);
+    whole.consumers.retain(|consumer| consumer.share_group.is_none());
+    ScenarioFile {
+        name: "audit".to_owned(),
+        duration: Time(PLACEHOLDER_DURATION),
+        audit: whole.audit.map(|audit| AuditTable {
+            ephemeral_storage: audit.ephemeral_storage,
+            ..AuditTable::default()
+        }),
+        invalid_settings: whole.invalid_settings,
+        profile: whole.profile,
+        cluster: whole.cluster,
+        servers: whole.servers,
+        variants: whole.variants,
+        network: whole.network,
+        disk: whole.disk,
+        regions: whole.regions,
+        topics: whole.topics,
+        producers: whole.producers,
+        consumers: whole.consumers,
+        ..ScenarioFile::default()
     }
 }
 
@@ -396,51 +399,42 @@ fn representatives(scenario: &Scenario) -> SortedMap<String, String> {
     representatives
 }
 
-/// Keeps the settings of the clients of the `audited_topics` topics, and adds clients for the
-/// topics that have none.
-fn keep_clients(
-    table: &mut Document,
+/// Keeps the settings of the producers of the audited topics, and adds a producer for each topic
+/// that has none.
+fn keep_producers(
+    file: &mut ScenarioFile,
     scenario: &Scenario,
     audited_topics: &SortedSet<&str>,
     assumptions: &mut Vec<String>,
 ) {
+    let keys = ProducerConfig::KEY;
     let mut without_producer = audited_topics.clone();
-    table.retain_tables("producers", |producer| {
-        producer.retain(|key| RETAINED_PRODUCER_KEYS.contains(&key));
+    for producer in std::mem::take(&mut file.producers) {
         // A producer that names a partition writes to the whole topic instead, because the audit
         // selects the partitions.
-        let topic_name = producer.string("topic").unwrap_or_default();
-        let is_topic = scenario.topics.iter().any(|topic| topic.name == topic_name);
-        let topic = audited_topics
-            .get(if is_topic {
-                topic_name
-            } else {
-                topic_name.rsplit_once('-').map_or(topic_name, |(topic, _)| topic)
-            })
-            .copied();
-        let Some(topic) = topic else { return false };
+        let is_topic = scenario.topics.iter().any(|topic| topic.name == producer.topic);
+        let topic = match producer.topic.rsplit_once('-') {
+            Some((topic, _)) if !is_topic => topic,
+            _ => &producer.topic,
+        };
+        if !audited_topics.contains(topic) {
+            continue;
+        }
         // A transactional producer stops while its coordinator's followers lag, and the followers
         // of an idle topic stay in the ISR.
-        if !producer.table("config").is_some_and(|config| config.has("transactional.id")) {
+        if !producer.config.contains_key(keys.transactional_id.name()) {
             without_producer.remove(topic);
         }
-        producer.set("topic", topic);
-        true
-    });
-    let mut without_consumer = audited_topics.clone();
-    table.retain_tables("consumers", |consumer| {
-        consumer.retain(|key| RETAINED_CONSUMER_KEYS.contains(&key));
-        let Some(mut topics) = consumer.get("topics").and_then(|topics| topics.to_list()) else {
-            return consumer.has("pattern");
-        };
-        topics.retain(|topic| topic.as_str().is_some_and(|topic| audited_topics.contains(topic)));
-        topics
-            .iter()
-            .filter_map(Literal::as_str)
-            .for_each(|topic| _ = without_consumer.remove(topic));
-        consumer.set("topics", topics);
-        consumer.count("topics") > 0
-    });
+        file.producers.push(ProducerEntry {
+            id: producer.id,
+            topic: topic.to_owned(),
+            count: producer.count,
+            kafka: producer.kafka,
+            config: producer.config,
+            transactions: producer.transactions,
+            ..ProducerEntry::default()
+        });
+    }
     if !without_producer.is_empty() {
         assumptions.push(
             "A topic without a nontransactional producer gets an idempotent producer with \
@@ -448,24 +442,63 @@ fn keep_clients(
                 .to_owned(),
         );
     }
-    let producers = (1..).zip(without_producer).map(|(number, topic)| {
-        let config = Document::from_entry("acks", "all").with("enable.idempotence", true);
-        Document::from_entry("id", format!("{ADDED_PRODUCER}{number}"))
-            .with("topic", topic)
-            .with("config", config)
-    });
-    table.append("producers", producers);
+    for (number, topic) in (1..).zip(without_producer) {
+        file.producers.push(ProducerEntry {
+            id: format!("{ADDED_PRODUCER}{number}"),
+            topic: topic.to_owned(),
+            config: config([(keys.acks.name(), "all"), (keys.enable_idempotence.name(), "true")]),
+            ..ProducerEntry::default()
+        });
+    }
+}
+
+/// Keeps the settings of the consumers of the audited topics, and adds a consumer group for the
+/// topics that have none.
+fn keep_consumers(
+    file: &mut ScenarioFile,
+    audited_topics: &SortedSet<&str>,
+    assumptions: &mut Vec<String>,
+) {
+    let mut without_consumer = audited_topics.clone();
+    for mut consumer in std::mem::take(&mut file.consumers) {
+        if let Some(topics) = &mut consumer.topics {
+            topics.retain(|topic| audited_topics.contains(topic.as_str()));
+            for topic in topics {
+                without_consumer.remove(topic.as_str());
+            }
+        }
+        let has_subscription = match &consumer.topics {
+            Some(topics) => !topics.is_empty(),
+            None => consumer.pattern.is_some(),
+        };
+        if has_subscription {
+            file.consumers.push(ConsumerEntry {
+                id: consumer.id,
+                count: consumer.count,
+                kafka: consumer.kafka,
+                config: consumer.config,
+                group: consumer.group,
+                instance: consumer.instance,
+                topics: consumer.topics,
+                pattern: consumer.pattern,
+                processing: consumer.processing,
+                ..ConsumerEntry::default()
+            });
+        }
+    }
     if !without_consumer.is_empty() {
         assumptions.push(
             "A topic without a consumer group in the scenario gets a group of two consumers with \
              the default settings."
                 .to_owned(),
         );
-        let topics: Vec<&str> = without_consumer.into_iter().collect();
-        let consumers = Document::from_entry("id", ADDED_CONSUMER)
-            .with("count", 2)
-            .with("group", "audit-consumers");
-        table.append("consumers", [consumers.with("topics", topics)]);
+        file.consumers.push(ConsumerEntry {
+            id: ADDED_CONSUMER.to_owned(),
+            count: Some(2),
+            group: Some("audit-consumers".to_owned()),
+            topics: Some(without_consumer.into_iter().map(str::to_owned).collect()),
+            ..ConsumerEntry::default()
+        });
     }
 }
 
@@ -487,7 +520,12 @@ impl AuditedCluster {
                 .or_else(|| find(&format!("{id}-1")))
                 .map(|producer| (id, &producer.setup.config))
         };
-        self.table.names("producers", "id").into_iter().filter_map(with_config).collect()
+        self.file
+            .producers
+            .iter()
+            .map(|producer| producer.id.clone())
+            .filter_map(with_config)
+            .collect()
     }
 
     pub fn flushes_every_write(&self) -> bool {

@@ -1,20 +1,24 @@
-//! Writes the producers, the consumers and the quotas of an imported scenario.
+//! Builds the producers, the consumers and the quotas of an imported scenario.
 //!
 //! A client's configuration does not name its topics, so every producer writes to every topic, and
 //! every consumer reads all topics.
 
 use tribunal_console::problem::Problem;
+use tribunal_core::client::application::CommitMode;
 use tribunal_core::config::{Owner, Release};
 use tribunal_core::protocol::QuotaEntity;
+use tribunal_core::scenario::file::{
+    AdminEntry, ConsumerCall, ConsumerEntry, KafkaRelease, LoadTable, ProcessingTable,
+    ProducerEntry, RecordRate, Word,
+};
 use tribunal_core::scenario::is_reserved;
 use tribunal_core::sorted::SortedSet;
 
-use super::inventory::{
-    BACKGROUND_COMMIT, ClientFile, Entry, Inventory, LISTENER_BATCH, LISTENER_RECORD, Location,
-    last_entry,
-};
+use super::draft::Draft;
+use super::inventory::{ClientFile, Commit, Entry, Inventory, Location, last_entry};
 use super::notes::Notes;
-use super::settings::{self, Setting, Settings, quoted};
+use super::seconds;
+use super::settings::{self, Setting, Settings};
 use super::topics::ImportedTopic;
 use super::variables::placeholder_in;
 
@@ -24,21 +28,41 @@ struct ImportedClient {
     origin: String,
     location: Location,
     settings: Settings,
-    commit: Option<&'static str>,
+    commit: Option<Commit>,
     is_librdkafka: bool,
 }
 
-pub(super) fn to_toml(
+pub(super) fn add_to(
+    draft: &mut Draft,
     inventory: &Inventory,
     topics: &[ImportedTopic],
     release: Release,
     notes: &mut Notes,
-) -> Result<String, Problem> {
+) -> Result<(), Problem> {
     let mut ids = SortedSet::new();
-    let mut text = String::new();
+    let producers = distinct_clients(Owner::Producer, inventory, notes)?;
+    add_producers(draft, producers, topics, release, &mut ids, notes);
+    let consumers = distinct_clients(Owner::Consumer, inventory, notes)?;
+    add_consumers(draft, consumers, topics, &mut ids, notes);
+    notes.assume(
+        "Every producer writes to every topic, and every consumer group has two members that read \
+         all topics.",
+    );
+    draft.file.admin = quotas(inventory, notes)?;
+    Ok(())
+}
+
+fn add_producers(
+    draft: &mut Draft,
+    producers: Vec<ImportedClient>,
+    topics: &[ImportedTopic],
+    release: Release,
+    ids: &mut SortedSet<String>,
+    notes: &mut Notes,
+) {
     let mut transactional_ids = SortedSet::new();
-    for producer in distinct_clients(Owner::Producer, inventory, notes)? {
-        text += &format!("\n# {}", producer.origin);
+    for producer in producers {
+        draft.comment(format!("producers.{}", draft.file.producers.len()), producer.origin);
         let is_explicit =
             ["acks", "enable.idempotence"].iter().all(|key| producer.settings.contains_key(key));
         if !is_explicit && producer.location.is_in_file() && release.major >= 3 {
@@ -54,7 +78,7 @@ pub(super) fn to_toml(
                 } else {
                     format!("{}-{}", producer.id, sanitize_name(&topic.name))
                 },
-                &mut ids,
+                ids,
             );
             settings::add_sources(&format!("producer.{id}."), &producer.settings, notes);
             let mut client_settings = producer.settings.clone();
@@ -63,26 +87,41 @@ pub(super) fn to_toml(
                 setting.entry.value =
                     unique_name(setting.entry.value.clone(), &mut transactional_ids);
             }
-            text += &format!(
-                "\n[[producers]]\nid = \"{id}\"\ntopic = {}\n{}",
-                quoted(&topic.name),
-                settings::config_line(&client_settings)
-            );
-            // The Java client of Kafka 3.9 is the last one that also lacks this protocol.
-            if producer.is_librdkafka
+            // The Java client of Kafka 3.9 is the last one that also lacks transaction version 2.
+            let needs_older_client = producer.is_librdkafka
                 && client_settings.contains_key("transactional.id")
-                && release.major >= 4
-            {
-                text += "kafka = \"3.9\"                          # librdkafka lacks transaction \
-                         version 2 (KIP-890)\n";
-            }
-            text += "load = { from = \"10s\", until = \"170s\", rate = 1 }\n";
+                && release.major >= 4;
+            draft.comment(
+                format!("producers.{}.kafka", draft.file.producers.len()),
+                "librdkafka lacks transaction version 2 (KIP-890).",
+            );
+            draft.file.producers.push(ProducerEntry {
+                id,
+                topic: topic.name.clone(),
+                kafka: needs_older_client.then_some(KafkaRelease(Release { major: 3, minor: 9 })),
+                config: settings::to_config(&client_settings),
+                load: Some(LoadTable {
+                    from: Some(seconds(10)),
+                    until: Some(seconds(170)),
+                    rate: RecordRate::per_second(1),
+                    ..LoadTable::default()
+                }),
+                ..ProducerEntry::default()
+            });
         }
     }
+}
+
+fn add_consumers(
+    draft: &mut Draft,
+    consumers: Vec<ImportedClient>,
+    topics: &[ImportedTopic],
+    ids: &mut SortedSet<String>,
+    notes: &mut Notes,
+) {
     let mut groups = SortedSet::new();
-    let names: Vec<String> = topics.iter().map(|topic| quoted(&topic.name)).collect();
-    for mut consumer in distinct_clients(Owner::Consumer, inventory, notes)? {
-        let id = unique_name(consumer.id, &mut ids);
+    for (index, mut consumer) in consumers.into_iter().enumerate() {
+        let id = unique_name(consumer.id.clone(), ids);
         settings::add_sources(&format!("consumer.{id}."), &consumer.settings, notes);
         let group = unique_name(
             consumer
@@ -91,54 +130,60 @@ pub(super) fn to_toml(
                 .map_or_else(|| id.clone(), |group| group.entry.value),
             &mut groups,
         );
-        text += &format!(
-            "\n# {}\n[[consumers]]\nid = \"{id}\"\ncount = 2\ngroup = {}\n",
-            consumer.origin,
-            quoted(&group)
-        );
-        text += &format!(
-            "topics = [{}]\n{}",
-            names.join(", "),
-            settings::config_line(&consumer.settings)
-        );
-        let commits_manually = consumer
-            .settings
-            .get("enable.auto.commit")
-            .is_some_and(|setting| setting.canonical == "false");
-        if consumer.commit.is_none() && commits_manually {
+        let mut entry = ConsumerEntry {
+            count: Some(2),
+            group: Some(group),
+            topics: Some(topics.iter().map(|topic| topic.name.clone()).collect()),
+            config: settings::to_config(&consumer.settings),
+            processing: processing(&consumer, &id, notes),
+            id,
+            ..ConsumerEntry::default()
+        };
+        // Spring's default is `AssignmentCommitOption.LATEST_ONLY_NO_TX`.
+        let reset = consumer.settings.get("auto.offset.reset");
+        if matches!(consumer.commit, Some(Commit::ListenerBatch | Commit::ListenerRecord))
+            && reset.is_none_or(|reset| reset.canonical == "latest")
+        {
+            let commit =
+                ConsumerCall { at: seconds(9), commit: Some(true), ..ConsumerCall::default() };
+            entry.r#do = Some(vec![commit]);
+            draft.comment(
+                format!("consumers.{index}.do"),
+                "Spring's listener commits its initial position.",
+            );
+        }
+        draft.comment(format!("consumers.{index}"), consumer.origin);
+        draft.file.consumers.push(entry);
+    }
+}
+
+/// Returns how a consumer's application commits, or `None` if the Java client does it automatically.
+fn processing(consumer: &ImportedClient, id: &str, notes: &mut Notes) -> Option<ProcessingTable> {
+    let commits_manually = consumer
+        .settings
+        .get("enable.auto.commit")
+        .is_some_and(|setting| setting.canonical == "false");
+    let (commit, source) = match consumer.commit {
+        Some(Commit::Background) => {
+            let source = Location::outside_files("librdkafka's background commits");
+            notes.add_source(format!("consumer.{id}.processing.hands-over"), &source);
+            return Some(ProcessingTable { hands_over: Some(true), ..ProcessingTable::default() });
+        }
+        Some(Commit::ListenerRecord) => (CommitMode::EachRecord, consumer.location.clone()),
+        Some(Commit::AfterPoll | Commit::ListenerBatch) => {
+            (CommitMode::AfterProcessing, consumer.location.clone())
+        }
+        None if commits_manually => {
             notes.assume(
                 "A consumer with `enable.auto.commit=false` commits after it has processed the \
                  records of each poll.",
             );
+            (CommitMode::AfterProcessing, Location::assumed())
         }
-        let (key, value, source) = match consumer.commit {
-            Some(BACKGROUND_COMMIT) => (
-                "hands-over",
-                "true".to_owned(),
-                Location::outside_files("librdkafka's background commits"),
-            ),
-            Some(mode @ (LISTENER_BATCH | LISTENER_RECORD)) => {
-                // Spring's default is `AssignmentCommitOption.LATEST_ONLY_NO_TX`.
-                let reset = consumer.settings.get("auto.offset.reset");
-                if reset.is_none_or(|reset| reset.canonical == "latest") {
-                    text += "# Spring's listener commits its initial position.\n\
-                             do = [{ at = \"9s\", commit = true }]\n";
-                }
-                let mode = if mode == LISTENER_RECORD { "each" } else { "after" };
-                ("commit", quoted(mode), consumer.location)
-            }
-            Some(mode) => ("commit", quoted(mode), consumer.location),
-            None if commits_manually => ("commit", quoted("after"), Location::assumed()),
-            None => continue,
-        };
-        notes.add_source(format!("consumer.{id}.processing.{key}"), &source);
-        text += &format!("processing = {{ {key} = {value} }}\n");
-    }
-    notes.assume(
-        "Every producer writes to every topic, and every consumer group has two members that read \
-         all topics.",
-    );
-    Ok(text + &quotas(inventory, notes)?)
+        None => return None,
+    };
+    notes.add_source(format!("consumer.{id}.processing.commit"), &source);
+    Some(ProcessingTable { commit: Some(Word(commit)), ..ProcessingTable::default() })
 }
 
 /// Returns one client for each distinct configuration, or a client with the defaults if the files
@@ -281,8 +326,8 @@ fn unique_name(requested: String, taken: &mut SortedSet<String>) -> String {
     name
 }
 
-fn quotas(inventory: &Inventory, notes: &mut Notes) -> Result<String, Problem> {
-    let mut text = String::new();
+fn quotas(inventory: &Inventory, notes: &mut Notes) -> Result<Vec<AdminEntry>, Problem> {
+    let mut commands = Vec::new();
     for (entity, entries) in &inventory.quotas {
         for entry in entries {
             if ![QuotaEntity::PRODUCER_BYTE_RATE, QuotaEntity::CONSUMER_BYTE_RATE]
@@ -306,11 +351,9 @@ fn quotas(inventory: &Inventory, notes: &mut Notes) -> Result<String, Problem> {
                 "A quota applies to a simulated client whose `id` is the quota's client ID. Its \
                  user is ANONYMOUS.",
             );
-            text += &format!(
-                "\n[[admin]]\nat = \"0s\"\ndo = {}\n",
-                quoted(&format!("set {entity} {}={rate:.0}", entry.key))
-            );
+            let command = format!("set {entity} {}={rate:.0}", entry.key);
+            commands.push(AdminEntry { at: seconds(0), r#do: command });
         }
     }
-    Ok(text)
+    Ok(commands)
 }

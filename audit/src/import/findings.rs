@@ -1,9 +1,10 @@
 //! What an import found out about the files, apart from the scenario itself.
 
 use super::Notes;
+use super::draft::Draft;
 use super::inventory::Location;
-use super::settings::quoted;
 use serde::Serialize;
+use tribunal_core::scenario::file::{AuditDefect, AuditGap, AuditTable};
 
 /// A part of the files that could affect the result of an audit, and that was not applied or is not
 /// simulated.
@@ -50,14 +51,11 @@ pub struct SettingSource {
     pub source: String,
 }
 
-/// Writes the `[audit]` table, so that an audit of the saved scenario has the same verdict as an
+/// Adds the `[audit]` table, so that an audit of the saved scenario has the same verdict as an
 /// audit of the files.
-pub(super) fn to_toml(notes: &Notes) -> String {
-    let mut text = String::new();
-    if !notes.ephemeral_servers.is_empty() {
-        let names: Vec<String> = notes.ephemeral_servers.iter().map(|name| quoted(name)).collect();
-        text += &format!("\n[audit]\nephemeral-storage = [{}]\n", names.join(", "));
-    }
+pub(super) fn add_to(draft: &mut Draft, notes: &Notes) {
+    let mut audit = AuditTable::default();
+    audit.ephemeral_storage.extend(notes.ephemeral_servers.iter().cloned());
     let gaps: Vec<&Gap> = notes.gaps().chain(&notes.inventions).collect();
     for places in gaps.chunk_by(|first, second| first.item == second.item) {
         let Some((Gap { item, location, reason }, others)) = places.split_first() else { continue };
@@ -66,25 +64,21 @@ pub(super) fn to_toml(notes: &Notes) -> String {
         } else {
             format!("{location} and {} more", others.len())
         };
-        let [item, location, reason] = [item, &location, reason].map(|text| quoted(text));
-        text += &format!(
-            "\n[[audit.not-understood]]\nitem = {item}\nlocation = {location}\nreason = {reason}\n"
-        );
+        audit.not_understood.push(AuditGap {
+            item: item.clone(),
+            location,
+            reason: reason.clone(),
+        });
     }
-    for Defect { location, description } in notes.defects() {
-        text += &format!(
-            "\n[[audit.cannot-work]]\nlocation = {}\ndescription = {}\n",
-            quoted(location),
-            quoted(description)
-        );
+    for Defect { location, description } in notes.defects().cloned() {
+        audit.cannot_work.push(AuditDefect { location, description });
     }
-    if text.is_empty() {
-        text
-    } else {
-        format!(
-            "\n\
-             # Only `tribunal audit` reads the following entries. Delete an entry when it no \
-             longer applies.{text}"
-        )
+    if audit != AuditTable::default() {
+        draft.file.audit = Some(audit);
+        draft.comment(
+            "audit",
+            "Only `tribunal audit` reads the following entries. Delete an entry when it no longer \
+             applies.",
+        );
     }
 }

@@ -128,21 +128,25 @@ impl TopicFile {
     }
 }
 
-/// The commit mode of a consumer that commits automatically while its application is still
-/// processing the records.
-pub(super) const BACKGROUND_COMMIT: &str = "background";
-/// The commit modes of Spring's listener container, which can also commit on assignment.
-pub(super) const LISTENER_BATCH: &str = "listener-after";
-pub(super) const LISTENER_RECORD: &str = "listener-each";
+/// How a framework or a library commits a consumer's offsets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Commit {
+    /// The consumer commits after it has processed the records of each poll.
+    AfterPoll,
+    /// The consumer commits automatically while its application is still processing the records.
+    Background,
+    /// Spring's listener container commits after each poll, and can also commit on assignment.
+    ListenerBatch,
+    /// Like `ListenerBatch`, but the container commits after each record.
+    ListenerRecord,
+}
 
 #[derive(Clone, Debug)]
 pub(super) struct ClientFile {
     pub owner: Owner,
     pub location: Location,
     pub config: Vec<Entry>,
-    /// The value of `processing.commit` for a consumer whose framework commits the offsets, or
-    /// [`BACKGROUND_COMMIT`], [`LISTENER_BATCH`] or [`LISTENER_RECORD`].
-    pub commit: Option<&'static str>,
+    pub commit: Option<Commit>,
     /// Whether `config` was translated from the keys of librdkafka.
     pub is_librdkafka: bool,
 }

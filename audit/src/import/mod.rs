@@ -2,7 +2,7 @@
 //!
 //! The readers in `formats` collect servers, topics and clients in an `Inventory`, where every
 //! value keeps its file and line. `cluster`, `topics` and `clients` then merge the inventory,
-//! reject contradictions and fill the gaps, and each of them writes its part of the scenario. Every
+//! reject contradictions and fill the gaps, and each of them adds its part to a `Draft`. Every
 //! decision is recorded in the [`Notes`].
 //!
 //! Invariant: a value reaches the scenario or a message only if the simulator models its key, and
@@ -10,6 +10,7 @@
 
 mod clients;
 mod cluster;
+mod draft;
 mod findings;
 mod formats;
 mod inventory;
@@ -22,9 +23,12 @@ mod variables;
 use std::path::PathBuf;
 
 use tribunal_console::problem::Problem;
-use tribunal_core::config::{Owner, Release};
-use tribunal_core::scenario::{Document, Scenario};
+use tribunal_core::config::{Owner, Profile, Release};
+use tribunal_core::scenario::file::{Config, Time, Word};
+use tribunal_core::scenario::{Scenario, ScenarioFile};
+use tribunal_core::time::Duration;
 
+use draft::Draft;
 pub use findings::{Defect, Gap, SettingSource};
 pub use formats::{FILE_BYTES_MAX, is_scenario};
 use inventory::{Entry, Location};
@@ -56,17 +60,18 @@ pub fn import(files: &[PathBuf], options: &ImportOptions) -> Result<Imported, Pr
     let mut notes = std::mem::take(&mut inventory.notes);
     let cluster = cluster::resolve(&inventory, options, &mut notes)?;
     let topics = topics::resolve(&inventory, &cluster, &mut notes)?;
-    let clients = clients::to_toml(&inventory, &topics, cluster.release(), &mut notes)?;
-    let text = format!(
-        "{}\nname = \"imported\"\n\
-         profile = \"kafka\"                      # Kafka's real timeouts\nduration = \"3min\"\n\
-         \n{}{}{clients}{}{}",
-        notes.as_comment(),
-        cluster.to_toml(),
-        topics::to_toml(&topics),
-        findings::to_toml(&notes),
-        fault_example(&topics),
-    );
+    let mut draft = Draft::new(ScenarioFile {
+        name: "imported".to_owned(),
+        profile: Some(Word(Profile::Kafka)),
+        duration: seconds(180),
+        ..ScenarioFile::default()
+    });
+    draft.comment("profile", "This profile has Kafka's real timeouts.");
+    cluster.add_to(&mut draft);
+    topics::add_to(&mut draft, &topics);
+    clients::add_to(&mut draft, &inventory, &topics, cluster.release(), &mut notes)?;
+    findings::add_to(&mut draft, &notes);
+    let text = format!("{}\n{}{}", notes.as_comment(), draft.print(), fault_example(&topics));
     // Each value has been validated on its own, so a remaining error is a conflict between several
     // settings.
     Scenario::read(&text, "imported").map_err(|error| {
@@ -87,21 +92,29 @@ pub fn import(files: &[PathBuf], options: &ImportOptions) -> Result<Imported, Pr
 
 /// Returns the gaps in a `config` table of a scenario, which can contain keys that the simulator
 /// accepts but does not model.
-pub(crate) fn unmodeled_settings(owner: Owner, config: &Document, file: &str) -> Vec<Gap> {
+pub(crate) fn unmodeled_settings(owner: Owner, config: &Config, file: &str) -> Vec<Gap> {
     let mut notes = Notes::default();
     let is_modeled = |key: &str| {
         owner.keys().iter().any(|known| known.name == key)
             || key.ends_with("message.timestamp.difference.max.ms")
     };
-    for (key, value) in config.entries().filter(|(key, _)| !is_modeled(key)) {
-        let value = value.as_str().map_or_else(|| value.sorted_text(), str::to_owned);
+    for (key, value) in config.iter().filter(|(key, _)| !is_modeled(key)) {
         settings::unmodeled::report(
             owner,
-            &Entry::new(key, &value, Location::outside_files(file)),
+            &Entry::new(key, &value.to_string(), Location::outside_files(file)),
             &mut notes,
         );
     }
     notes.gaps().cloned().collect()
+}
+
+/// Converts a count or a broker ID for a scenario, which rejects the result if it was too large.
+fn narrowed(number: impl TryInto<u16>) -> u16 {
+    number.try_into().unwrap_or(u16::MAX)
+}
+
+fn seconds(count: u64) -> Time {
+    Time(Duration::from_secs(count))
 }
 
 fn fault_example(topics: &[topics::ImportedTopic]) -> String {

@@ -6,7 +6,7 @@ use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 use tribunal_core::config::nearest;
-use tribunal_core::scenario::fault_kinds::{FaultKind, is_timing_key};
+use tribunal_core::scenario::fault_kinds::{Ending, FaultKind};
 use tribunal_core::scenario::{Scenario, ScenarioError};
 use tribunal_core::sorted::StableSort;
 
@@ -440,6 +440,11 @@ fn parse_faults(
         faults.push(parts.join(", "));
     }
     Ok(faults)
+}
+
+/// Returns whether a key of `[[faults]]` says when a fault starts or ends.
+pub(super) fn is_timing_key(key: &str) -> bool {
+    ["at", "after", "delay-after", "heal"].contains(&key) || Ending::KEYS.contains(&key)
 }
 
 /// Checks that a fault is of an allowed kind and targets one process. Otherwise, a single fault

@@ -2,9 +2,9 @@
 //! answer.
 
 use toml::Value;
-use tribunal_core::scenario::fault_kinds::is_timing_key;
 
 use super::Exercise;
+use super::answer::is_timing_key;
 use super::grade::first_seed;
 
 /// The input for one value of an answer. A control does not restrict what the grader accepts.

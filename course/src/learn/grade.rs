@@ -18,12 +18,9 @@ use tribunal_core::choice::Randomness;
 use tribunal_core::guide::Guide;
 use tribunal_core::ids::{ProcessId, Step};
 use tribunal_core::internal::scripted_trial;
-use tribunal_core::scenario::{
-    Document, Expectation, Functions, RuleBlock, Scenario, ScenarioError,
-};
+use tribunal_core::scenario::{Expectation, Functions, RuleBlock, Scenario, ScenarioError};
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::Trace;
-use tribunal_core::trace::narration::fault::event_text;
 use tribunal_core::trial::Outcome;
 use tribunal_core::trial::explore::{Plan, explore};
 use tribunal_core::trial::verdict::Finding;
@@ -38,6 +35,7 @@ use gauge::Meter;
 use limits::{check_counts, check_event_counts, check_stalls};
 pub use report::{GoalFailure, GoalResult, GradedEvents, GradedStep, Report, RunSpec};
 use runs::Evidence;
+use tribunal_core::scenario::file::{GuideEntry, Scalar, Time};
 
 /// The first seed for goals that use many seeds. All students share this seed, so the same answer
 /// always gets the same result and needs to be graded only once.
@@ -501,15 +499,25 @@ pub(super) fn scenario(
     } else {
         exercise.scenario_revision(goal.story.as_ref().unwrap_or(&exercise.story))
     };
-    let mut text = format!("{text}\n{}\n", goal.adds);
+    let file = format!("{name}.toml");
+    let time = |text: &str| {
+        Time::try_from(Scalar::new(&text)).map_err(|reason| {
+            AnswerSource { file: &file, text }.error(&(0..text.len()), reason, "correct the goal")
+        })
+    };
+    let mut query_steps = Vec::new();
     for (index, value) in goal.values.iter().enumerate() {
-        let query_step = Document::from_entry("at", goal.from.as_deref().unwrap_or("0s"))
-            .with("text", marker(index))
-            .with("ask", &value.ask);
-        text += &format!("[[guide]]\n{}", query_step.with_some("by", value.by.as_ref()).text());
+        query_steps.push(GuideEntry {
+            at: Some(time(goal.from.as_deref().unwrap_or("0s"))?),
+            text: marker(index),
+            ask: Some(value.ask.clone()),
+            by: value.by.as_deref().map(time).transpose()?,
+            ..GuideEntry::default()
+        });
     }
-    let mut scenario =
-        read_scenario(&text, &format!("{name}.toml"), revision)?.with_settings(&run.settings)?;
+    let mut scenario = read_scenario(&format!("{text}\n{}\n", goal.adds), &file, revision)?
+        .edited(|keys| keys.guide.extend(query_steps))?
+        .with_settings(&run.settings)?;
     for fault in &run.faults {
         scenario = scenario.with_fault(fault)?;
     }
@@ -738,7 +746,7 @@ fn check_orders<'a>(goal: &Goal, outcome: &Outcome) -> Option<GoalViolation<'a>>
 pub(crate) fn graded_step(trace: &Trace, step: Step) -> Option<GradedStep> {
     let event = trace.event(step)?;
     let names = trace.names();
-    let words = event_text(event, &names, &trace.events).words;
+    let words = event.text(&names, &trace.events).words;
     let text = if event.process == ProcessId::World {
         words
     } else {

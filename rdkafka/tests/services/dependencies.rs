@@ -143,8 +143,10 @@ fn generated_faults_can_disconnect_service_from_its_dependency() {
         faults.new_tree(&mut runner).expect("the strategy has no filter").current()
     })
     .take(30);
-    assert!(
-        generated
-            .any(|scenario| scenario.faults.iter().any(|fault| fault.text.contains("cut a | db")))
-    );
+    assert!(generated.any(|scenario| {
+        scenario
+            .faults
+            .iter()
+            .any(|fault| fault.description.to_string().contains("a is partitioned from db"))
+    }));
 }

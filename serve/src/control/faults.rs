@@ -4,13 +4,12 @@ use serde::Serialize;
 use tribunal_core::event::FaultIndex;
 use tribunal_core::ids::ProcessId;
 use tribunal_core::live::Live;
-use tribunal_core::scenario::Document;
-use tribunal_core::scenario::fault_kinds::missing_duration_key;
 use tribunal_core::scenario::internal::Effect;
 use tribunal_core::time::Duration;
 
 use super::condition::is_in_service;
 use super::{ClusterControl, ControlError, ControlErrorKind};
+use tribunal_core::scenario::file::FaultEntry;
 
 /// The time limit for a server to shut down, or to be back in service after a restart.
 const SERVER_TIMEOUT: Duration = Duration::from_secs(60);
@@ -35,7 +34,7 @@ impl ClusterControl {
     pub fn inject(
         &mut self,
         live: &mut Live,
-        fault: Document,
+        fault: FaultEntry,
     ) -> Result<InjectedFault, ControlError> {
         let text = fault.one_line();
         let (id, affected) = self.inject_without_waiting(live, fault)?;
@@ -81,11 +80,11 @@ impl ClusterControl {
     pub(super) fn inject_without_waiting(
         &mut self,
         live: &mut Live,
-        fault: Document,
+        fault: FaultEntry,
     ) -> Result<(usize, Vec<ProcessId>), ControlError> {
-        let (text, duration_key) = (fault.one_line(), missing_duration_key(&fault));
+        let (text, is_open) = (fault.one_line(), fault.lacks_duration());
         let injection = live
-            .inject(fault, duration_key)
+            .inject(fault, is_open)
             .map_err(|error| ControlErrorKind::InvalidFault.error(error.to_string()))?;
         if injection.number < live.fault_specs().len() {
             self.name_fault(injection.number, &text);
@@ -96,7 +95,7 @@ impl ClusterControl {
                  fault fires; add `after` to wait for an event)"
             )));
         }
-        self.active_faults.extend(duration_key.map(|_| injection.number));
+        self.active_faults.extend(is_open.then_some(injection.number));
         Ok((injection.number, injection.matched.concat()))
     }
 

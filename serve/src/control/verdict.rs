@@ -9,6 +9,7 @@ use tribunal_core::trial::verdict::{Finding, Requirements, Standing, Verdict};
 
 use super::{ClusterControl, session_timeout};
 use crate::instances::{Fatal, Problems};
+use tribunal_core::scenario::internal::Fault;
 use tribunal_core::trace::privacy::Values;
 
 /// The time that a failover may take after the controller has detected the failure.
@@ -72,11 +73,10 @@ impl ClusterControl {
                 .take(count)
                 .skip(scenario.map_or(0, |scenario| scenario.faults.len()))
         };
-        let text = |number: usize, default_text: &String| {
-            self.fault_texts.get(&number).unwrap_or(default_text).clone()
+        let text = |number: usize, fault: &Fault| {
+            self.fault_texts.get(&number).cloned().unwrap_or_else(|| fault.description.to_string())
         };
-        let texts: Vec<String> =
-            injected().map(|(number, spec)| text(number, &spec.text)).collect();
+        let texts: Vec<String> = injected().map(|(number, spec)| text(number, spec)).collect();
         let mut verdict = self.observations().borrow().verdict(
             live,
             (scenario, &texts),
@@ -86,7 +86,7 @@ impl ClusterControl {
         // A test may restart a broker only to inspect it afterward, so a restart need not affect
         // the application.
         for (number, spec) in injected().filter(|(_, spec)| spec.action.effect == Effect::Restart) {
-            let restart = text(number, &spec.text);
+            let restart = text(number, spec);
             verdict
                 .dismiss(|failure| failure.harm == Harm::FaultNotFired && failure.about == restart);
         }

@@ -4,11 +4,11 @@
 
 use tribunal_core::event::FaultIndex;
 use tribunal_core::live::Live;
-use tribunal_core::scenario::fault_kinds::missing_duration_key;
+use tribunal_core::scenario::Scenario;
 use tribunal_core::scenario::internal::Effect;
-use tribunal_core::scenario::{Document, Scenario};
 
 use crate::SetupError;
+use tribunal_core::scenario::file::FaultEntry;
 
 /// A response fault and the number of responses that it affected.
 pub(super) struct InjectedResponseFault {
@@ -24,9 +24,9 @@ pub(super) fn inject(
     response_faults: &[String],
 ) -> Result<Vec<InjectedResponseFault>, SetupError> {
     let injected = response_faults.iter().map(|text| {
-        let fault = Document::from_entry("response", text);
-        let ends_by = missing_duration_key(&fault);
-        let injected = live.inject(fault, ends_by)?;
+        let fault = FaultEntry { response: Some(text.clone()), ..FaultEntry::default() };
+        let is_open = fault.lacks_duration();
+        let injected = live.inject(fault, is_open)?;
         Ok(InjectedResponseFault { text: text.clone(), fault: index(injected.number), count: 0 })
     });
     injected.collect()
@@ -39,7 +39,7 @@ pub(super) fn from_scenario(scenario: Option<&Scenario>) -> Vec<InjectedResponse
         faults.filter(|(_, fault)| matches!(fault.action.effect, Effect::Response { .. }));
     response_faults
         .map(|(number, fault)| InjectedResponseFault {
-            text: fault.text.clone(),
+            text: fault.description.to_string(),
             fault: index(number),
             count: 0,
         })

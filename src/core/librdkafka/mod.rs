@@ -6,7 +6,7 @@
 //! ([`Config::conflict`]) and adjusts some defaults to the other values. The simulator has only
 //! Java's clients, so [`Config::java_settings`] expresses the result in their keys.
 //!
-//! `properties.tsv` has the name, the range, the default and the equivalent Java keys of every
+//! `src/model/config/librdkafka.tsv` has the name, the range, the default and the equivalent Java keys of every
 //! property.
 //!
 //! Tests: `rdkafka/tests/conformance/config.rs` and `tui/tests/program/import/librdkafka.rs`. The
@@ -14,11 +14,10 @@
 
 mod conflicts;
 mod java;
-mod properties;
 
+pub use crate::config::librdkafka::{InvalidValue, Property};
 pub use conflicts::Conflict;
 pub use java::JavaSetting;
-pub use properties::{InvalidValue, Property};
 
 use crate::sorted::SortedMap;
 use crate::time::Duration;

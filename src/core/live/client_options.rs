@@ -1,7 +1,9 @@
 //! Converts the records and consumers of a live session to scenario keys.
 
-use crate::event::TransactionCall;
-use crate::scenario::{Document, Literal, ScenarioError};
+use crate::scenario::file::{
+    ConsumerEntry, HeaderEntry, Position, ProcessingTable, SendEntry, Time, config,
+};
+use crate::time::Duration;
 
 /// A record to send.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -17,7 +19,7 @@ pub struct RecordOptions {
 }
 
 /// The settings of a consumer to start.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 #[doc(hidden)]
 pub struct ConsumerOptions {
     /// The consumer group to join when subscribing to the topic, or `None` to assign partitions
@@ -26,8 +28,8 @@ pub struct ConsumerOptions {
     pub topic: String,
     /// The partitions to assign if the consumer has no group.
     pub partitions: Vec<u32>,
-    /// The start position in the syntax of the `from` key, or `None` to use `auto.offset.reset`.
-    pub from: Option<String>,
+    /// The start position, or `None` to use `auto.offset.reset`.
+    pub from: Option<Position>,
     /// The consumer's Kafka configuration.
     pub config: Vec<(String, String)>,
     /// Whether the application takes 1 ms to process each record. This processing time allows the
@@ -52,64 +54,42 @@ impl ShareConsumerOptions {
         Self { group: group.to_owned(), topic: topic.to_owned(), fails_on: None }
     }
 
-    pub(super) fn to_document(&self) -> Document {
-        let processing = self.fails_on.as_ref().map(|text| Document::from_entry("fails-on", text));
-        let explicit = [("share.acknowledgement.mode".to_owned(), "explicit".to_owned())];
-        let keys =
-            Document::from_entry("share-group", &self.group).with("topics", vec![&self.topic]);
-        keys.with_some("processing", processing).with_config(&explicit)
-    }
-}
-
-/// Returns the name of a transaction API call, as written in a scenario's `call` key.
-///
-/// # Panics
-///
-/// Panics if the call takes an argument.
-pub(super) fn call_name(call: TransactionCall) -> &'static str {
-    match call {
-        TransactionCall::Init => "init",
-        TransactionCall::Begin => "begin",
-        TransactionCall::Commit => "commit",
-        TransactionCall::Abort => "abort",
-        TransactionCall::Send | TransactionCall::SendOffsets => {
-            panic!("the call {} requires an argument", call.text())
+    pub(super) fn to_entry(&self) -> ConsumerEntry {
+        let fails_on =
+            |text| ProcessingTable { fails_on: Some(text), ..ProcessingTable::default() };
+        ConsumerEntry {
+            share_group: Some(self.group.clone()),
+            topics: Some(vec![self.topic.clone()]),
+            processing: self.fails_on.clone().map(fails_on),
+            config: config([("share.acknowledgement.mode", "explicit")]),
+            ..ConsumerEntry::default()
         }
     }
 }
 
 impl RecordOptions {
-    pub(super) fn to_document(&self) -> Document {
-        let headers: Vec<_> = self
-            .headers
-            .iter()
-            .map(|(key, value)| Document::from_entry("key", key).with("value", value))
-            .collect();
-        Document::default()
-            .with_some("key", self.key.as_ref())
-            .with_some("value", self.value.as_ref())
-            .with_some("partition", self.partition)
-            .with_some("headers", (!headers.is_empty()).then_some(headers))
+    pub(super) fn to_entry(&self) -> SendEntry {
+        let Self { key, value, partition, headers } = self.clone();
+        let headers =
+            headers.into_iter().map(|(key, value)| HeaderEntry { key, value: Some(value) });
+        SendEntry { key, value, partition, headers: headers.collect(), ..SendEntry::default() }
     }
 }
 
 impl ConsumerOptions {
-    pub(super) fn to_document(&self) -> Result<Document, ScenarioError> {
-        let keys = match &self.group {
-            Some(group) => Document::from_entry("group", group).with("topics", vec![&self.topic]),
-            None => Document::from_entry(
-                "assign",
-                self.partitions
-                    .iter()
-                    .map(|number| format!("{}-{number}", self.topic))
-                    .collect::<Vec<_>>(),
-            ),
-        };
-        let from = self.from.as_ref().map(|from| Literal::parse(from, "from")).transpose()?;
-        let processing = self.is_slow.then(|| Document::from_entry("per-record", "1ms"));
-        Ok(keys
-            .with_some("from", from)
-            .with_some("processing", processing)
-            .with_config(&self.config))
+    pub(super) fn to_entry(&self) -> ConsumerEntry {
+        let partitions = self.partitions.iter().map(|number| format!("{}-{number}", self.topic));
+        let per_record = Some(Time(Duration::from_millis(1)));
+        ConsumerEntry {
+            group: self.group.clone(),
+            topics: self.group.is_some().then(|| vec![self.topic.clone()]),
+            assign: self.group.is_none().then(|| partitions.collect()),
+            from: self.from.clone(),
+            processing: self
+                .is_slow
+                .then(|| ProcessingTable { per_record, ..ProcessingTable::default() }),
+            config: config(self.config.iter().cloned()),
+            ..ConsumerEntry::default()
+        }
     }
 }

@@ -3,28 +3,27 @@
 
 use super::named_clients;
 use crate::check::CheckId;
+use crate::config::Profile;
 use crate::ids::{BrokerId, ProcessId};
-use crate::scenario::{
-    ClusterLink, Document, Literal, Scenario, ScenarioError, format_time, read_time,
+use crate::scenario::file::{
+    ChaosTable, ClockEntry, ClusterTable, Config, DiskTable, ExpectTable, LineTable, NetworkTable,
+    Scalar, ScenarioFile, SignedTime, Time, UserEntry, Word, config,
 };
+use crate::scenario::{Scenario, ScenarioError};
 use crate::time::{Duration, Instant, Timestamp};
 
 /// The cluster definition of a session.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct ClusterDefinition {
     pub(super) description: String,
-    /// The scenario keys that define the cluster.
-    pub(super) tables: Document,
-    /// The names of the topics in `[[topics]]`.
-    pub(super) topics: Vec<String>,
+    /// The scenario keys that define the cluster, and the faults that it has from the start.
+    pub(super) tables: ScenarioFile,
     /// The names of the cluster's regions, plus the cluster's own name from the `[line]` table.
     /// Faults refer to these names, so external clients cannot use them.
     pub(super) locations: Vec<String>,
     /// The external clients that the scenario's regions and faults name, plus one client that
     /// represents the applications at the remote end of the inter-cluster link (`[line]`).
     pub(super) expected: Vec<String>,
-    /// The scenario's `[[faults]]` tables.
-    pub(super) faults: Vec<Document>,
     pub(super) chaos: Option<DeferredChaos>,
     /// The difference between the session's wall-clock time and the wall-clock time of an ordinary
     /// simulated run, in microseconds.
@@ -37,47 +36,33 @@ pub struct ClusterDefinition {
 
 /// The random faults of a served cluster. Their times count from the moment at which an application
 /// first sends or receives a record, because an application can take seconds to start.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(super) struct DeferredChaos {
     /// The scenario's `[chaos]` table.
-    pub table: Document,
+    pub table: ChaosTable,
     pub from: Instant,
     pub until: Instant,
 }
 
-/// The cluster of `tribunal shell`. The layout is part of the trace hash of every saved session.
-const SHELL_CLUSTER: &str = "profile = \"kafka\"\n\n[cluster]\nbrokers = 3\n\
-                             config = { \"auto.create.topics.enable\" = true }\n";
+fn three_brokers() -> ScenarioFile {
+    let cluster = ClusterTable { brokers: 3, ..ClusterTable::default() };
+    ScenarioFile { profile: Some(Word(Profile::Kafka)), cluster, ..ScenarioFile::default() }
+}
 
 impl ClusterDefinition {
-    /// Returns the keys that define the cluster, and the cluster's faults.
-    pub(super) fn documents(&self) -> Result<(Document, Document), ScenarioError> {
-        let is_shell = self.tables == Self::default().tables;
-        let keys = if is_shell { self.tables.clone() } else { self.tables.sorted()? };
-        // The layout of the faults is part of the trace hash, so they are printed like the other
-        // tables.
-        let mut faults = Document::default();
-        faults.set_list("faults", self.faults.clone());
-        Ok((keys, faults.sorted()?))
-    }
-
     /// Returns the `[[clocks]]` tables for the servers and the given clients.
     pub(super) fn clocks<'c>(
         &'c self,
         clients: impl Iterator<Item = &'c str>,
-    ) -> impl Iterator<Item = Document> {
+    ) -> impl Iterator<Item = ClockEntry> {
         let servers = self.clocks.iter().map(|(name, skew, drift)| (name.as_str(), *skew, *drift));
         let clients = clients.map(|name| {
             let own = self.instance_clocks.iter().find(|(instance, ..)| instance == name);
             own.map_or((name, 0, 0), |(_, skew, drift)| (name, *skew, *drift))
         });
         servers.chain(clients).filter(|_| self.clock_offset_us != 0).map(|(name, skew, drift)| {
-            let offset = self.clock_offset_us.saturating_add(skew);
-            let (sign, offset) =
-                (if offset < 0 { "-" } else { "" }, format_time(Duration(offset.unsigned_abs())));
-            Document::from_entry("process", name)
-                .with("offset", format!("{sign}{offset}"))
-                .with("drift-ppm", drift)
+            let offset = Some(SignedTime(self.clock_offset_us.saturating_add(skew)));
+            ClockEntry { process: name.to_owned(), offset, drift_ppm: Some(drift) }
         })
     }
 }
@@ -85,13 +70,13 @@ impl ClusterDefinition {
 impl Default for ClusterDefinition {
     /// Returns the three-broker cluster that `tribunal shell` uses.
     fn default() -> Self {
+        let mut tables = three_brokers();
+        tables.cluster.config = config([("auto.create.topics.enable", true)]);
         Self {
             description: "A session of `tribunal shell`.".to_owned(),
-            tables: Document::parse(SHELL_CLUSTER, "shell").expect("the constant is valid TOML"),
-            topics: Vec::new(),
+            tables,
             locations: Vec::new(),
             expected: Vec::new(),
-            faults: Vec::new(),
             chaos: None,
             clock_offset_us: 0,
             clocks: Vec::new(),
@@ -100,30 +85,36 @@ impl Default for ClusterDefinition {
     }
 }
 
-/// The top-level keys that hold a scenario's metadata, expected results and clients. A session
-/// ignores these keys because they do not describe the cluster.
-const IGNORED_KEYS: [&str; 20] = [
-    "name",
-    "kind",
-    "story",
-    "fixed-by",
-    "sources",
-    "edition",
-    "revision",
-    "seed",
-    "duration",
-    "heal-time",
-    "expect",
-    "rules",
-    "lesson",
-    "guide",
-    "vary",
-    "producers",
-    "consumers",
-    "services",
-    "admin",
-    "clocks",
-];
+/// Returns the keys that describe the cluster. A session has its own metadata and clients.
+fn cluster_keys(file: ScenarioFile) -> ScenarioFile {
+    ScenarioFile {
+        kind: None,
+        fixed_by: None,
+        sources: Vec::new(),
+        edition: None,
+        revision: None,
+        heal_time: None,
+        rules: Vec::new(),
+        lesson: None,
+        guide: Vec::new(),
+        vary: Vec::new(),
+        producers: Vec::new(),
+        consumers: Vec::new(),
+        services: Vec::new(),
+        admin: Vec::new(),
+        clocks: Vec::new(),
+        // External clients run in real time.
+        skip_idle: Some(false),
+        // The expected guarantees are normally derived from the producers' settings, but the
+        // settings of external clients are unknown. Assume only the guarantee that every
+        // application relies on: records acknowledged with acks=all are durable.
+        expect: Some(ExpectTable {
+            holds: vec![CheckId::AcksAllDurable.name().to_owned()],
+            ..ExpectTable::default()
+        }),
+        ..file
+    }
+}
 
 impl ClusterDefinition {
     /// Builds the cluster for external clients from a scenario, or uses the default three brokers.
@@ -148,65 +139,46 @@ impl ClusterDefinition {
         is_instance: &dyn Fn(&str) -> bool,
     ) -> Result<(Self, Vec<String>), ScenarioError> {
         scenario.map_or(Ok(()), |scenario| named_clients::check(scenario, is_instance))?;
-        let default = || {
-            Document::from_entry("profile", "kafka")
-                .with("cluster", Document::from_entry("brokers", 3))
-        };
-        let mut root = scenario.map_or_else(|| Ok(default()), Scenario::document_with_settings)?;
-        let ignored = ["producers", "consumers", "services"]
-            .into_iter()
-            .flat_map(|list| root.names(list, "id"))
-            .collect();
-        root.retain(|key| !IGNORED_KEYS.contains(&key));
+        let file = scenario.map_or_else(|| Ok(three_brokers()), Scenario::value_with_settings)?;
+        let ids =
+            file.producers.iter().map(|it| &it.id).chain(file.consumers.iter().map(|it| &it.id));
+        let ignored = ids.chain(file.services.iter().map(|service| &service.id)).cloned().collect();
+        let mut root = cluster_keys(file);
         // The simulated latencies are as low as possible, because real clients and the host machine
         // add their own latency.
-        root.set_default("network", Document::from_entry("latency", vec!["1us", "1us"]));
-        let no_latency = || vec!["0us", "0us"];
-        root.set_default(
-            "disk",
-            Document::from_entry("write", no_latency())
-                .with("read", no_latency())
-                .with("sync", no_latency()),
-        );
+        let [shortest, none] = [1, 0].map(|micros| Some([Time(Duration(micros)); 2]));
+        root.network.get_or_insert(NetworkTable { latency: shortest, ..NetworkTable::default() });
+        root.disk.get_or_insert(DiskTable {
+            write: none,
+            read: none,
+            sync: none,
+            ..DiskTable::default()
+        });
         // The session has other broker defaults, which must not resize the scenario's topics.
-        let mut topics = scenario.into_iter().flat_map(|scenario| &scenario.topics);
-        root.edit_tables("topics", |table| {
-            if let Some(topic) = topics.next().filter(|_| !table.has("assignment")) {
-                table.set_default("partitions", topic.partitions);
-                table.set_default("replication-factor", u32::from(topic.replication_factor));
-            }
-        });
-        let replicas =
-            i64::from(scenario.map_or(3, |scenario| scenario.cluster.initial_brokers().min(3)));
-        root.edit_existing_table("cluster", |cluster| {
-            cluster.edit_table("config", |config| add_broker_defaults(config, replicas));
-        });
-        root.remove("faults");
-        let period = scenario
-            .and_then(|scenario| scenario.chaos.as_ref())
-            .map(|chaos| (chaos.from, chaos.until));
-        let chaos = root.table("chaos").zip(period).map(|(table, (from, until))| DeferredChaos {
-            table,
-            from,
-            until,
-        });
-        root.remove("chaos");
-        // External clients run in real time.
-        root.set("skip-idle", false);
-        let mut faults = scenario.map(Scenario::fault_documents).unwrap_or_default();
-        let targeted_clients =
-            scenario.map(|scenario| named_clients::resolve(&mut faults, scenario));
-        // The expected guarantees are normally derived from the producers' settings, but the
-        // settings of external clients are unknown. Assume only the guarantee that every
-        // application relies on: records acknowledged with acks=all are durable.
-        root.set_default(
-            "expect",
-            Document::from_entry("holds", vec![CheckId::AcksAllDurable.name()]),
-        );
-        let link = scenario.and_then(|scenario| scenario.geography.line.as_ref());
-        if let Some(link) = link {
-            root.set("line", link_table(link));
+        let topics =
+            root.topics.iter_mut().zip(scenario.into_iter().flat_map(|scenario| &scenario.topics));
+        for (entry, topic) in topics.filter(|(entry, _)| entry.assignment.is_none()) {
+            entry.partitions = Some(topic.partitions);
+            entry.replication_factor = Some(topic.replication_factor);
         }
+        let replicas = scenario.map_or(3, |scenario| scenario.cluster.initial_brokers().min(3));
+        add_broker_defaults(&mut root.cluster.config, replicas.into());
+        let period = scenario.and_then(|scenario| scenario.chaos.as_ref());
+        let chaos = root.chaos.take().zip(period);
+        let chaos = chaos.map(|(table, period)| DeferredChaos {
+            table,
+            from: period.from,
+            until: period.until,
+        });
+        let targeted_clients =
+            scenario.map(|scenario| named_clients::resolve(&mut root.faults, scenario));
+        let link = scenario.and_then(|scenario| scenario.geography.line.as_ref());
+        // The table names this cluster, because a session's scenario is always named `session`.
+        root.line = link.map(|link| LineTable {
+            from: Some(link.from.clone()),
+            to: link.to.clone(),
+            distance: link.distance.map(Time),
+        });
         let locations = scenario.into_iter().flat_map(|scenario| scenario.geography.locations());
         let applications = applications_in_regions(&root, scenario)
             .into_iter()
@@ -219,10 +191,6 @@ impl ClusterDefinition {
             expected: link.map(|link| link.to.clone()).into_iter().chain(applications).collect(),
             description: "A session of `tribunal serve`.".to_owned(),
             tables: root,
-            topics: scenario.map_or_else(Vec::new, |scenario| {
-                scenario.topics.iter().map(|topic| topic.name.clone()).collect()
-            }),
-            faults,
             chaos,
             clock_offset_us: (now.0 - Timestamp::RUN_START.0).saturating_mul(1_000),
             clocks: server_clocks(scenario),
@@ -235,7 +203,11 @@ impl ClusterDefinition {
     /// Adds a super user to the cluster.
     #[must_use]
     pub fn with_super_user(mut self, name: &str) -> Self {
-        self.tables.append("users", [Document::from_entry("name", name).with("super", true)]);
+        self.tables.users.push(UserEntry {
+            name: name.to_owned(),
+            super_: Some(true),
+            ..UserEntry::default()
+        });
         self
     }
 
@@ -243,34 +215,22 @@ impl ClusterDefinition {
     #[must_use]
     pub fn with_fault_delay(mut self, delay: Duration) -> Self {
         for fault in
-            self.faults.iter_mut().filter(|fault| delay != Duration::ZERO && fault.has("after"))
+            self.tables.faults.iter_mut().filter(|it| delay != Duration::ZERO && it.after.is_some())
         {
-            let wait = fault.string("delay-after").and_then(|wait| read_time(wait).ok());
-            *fault =
-                std::mem::take(fault).with("delay-after", wait.unwrap_or_default().plus(delay));
+            fault.delay_after = Some(Time(fault.delay_after.unwrap_or_default().0.plus(delay)));
         }
         self
     }
 }
 
-/// Builds the `[line]` table, which describes the link to another cluster. The table names this
-/// cluster explicitly, because a session's scenario is always named `session`.
-fn link_table(link: &ClusterLink) -> Document {
-    Document::from_entry("from", &link.from)
-        .with("to", &link.to)
-        .with_some("distance", link.distance)
-}
-
 /// Returns the region members that are external clients rather than part of the cluster.
-fn applications_in_regions(root: &Document, scenario: Option<&Scenario>) -> Vec<String> {
+fn applications_in_regions(root: &ScenarioFile, scenario: Option<&Scenario>) -> Vec<String> {
     let servers: Vec<String> = scenario
         .into_iter()
         .flat_map(|scenario| scenario.cluster.servers())
         .map(|id| id.to_string())
         .collect();
-    let machines: Vec<Literal> =
-        root.tables("regions").flat_map(|region| region.list("machines")).collect();
-    let members = machines.iter().filter_map(Literal::as_str);
+    let members = root.regions.iter().flat_map(|region| &region.machines).map(String::as_str);
     members
         .filter(|name| *name != "admin" && !servers.iter().any(|server| server == name))
         .map(str::to_owned)
@@ -278,21 +238,22 @@ fn applications_in_regions(root: &Document, scenario: Option<&Scenario>) -> Vec<
 }
 
 /// Adds the broker settings of a served cluster, unless `config` already has them.
-fn add_broker_defaults(config: &mut Document, replicas: i64) {
+fn add_broker_defaults(config: &mut Config, replicas: i64) {
+    let mut set = |key: &str, value: Scalar| _ = config.entry(key.to_owned()).or_insert(value);
     // Kafka's default makes a new group wait three seconds for more members.
-    config.set_default("group.initial.rebalance.delay.ms", 0);
-    config.set_default("auto.create.topics.enable", true);
+    set("group.initial.rebalance.delay.ms", Scalar::Integer(0));
+    set("auto.create.topics.enable", Scalar::Bool(true));
     // An automatically created topic with a single replica would be unavailable as soon as its
     // broker crashed.
-    config.set_default("default.replication.factor", replicas);
+    set("default.replication.factor", Scalar::Integer(replicas));
     // Lower the replication factor of the internal topics, as Kafka's sample configuration does.
     // With the defaults, a small cluster could not support consumer groups or transactions.
     if replicas < 3 {
-        config.set_default("offsets.topic.replication.factor", replicas);
-        config.set_default("transaction.state.log.replication.factor", replicas);
-        config.set_default("transaction.state.log.min.isr", 1);
-        config.set_default("share.coordinator.state.topic.replication.factor", replicas);
-        config.set_default("share.coordinator.state.topic.min.isr", 1);
+        set("offsets.topic.replication.factor", Scalar::Integer(replicas));
+        set("transaction.state.log.replication.factor", Scalar::Integer(replicas));
+        set("transaction.state.log.min.isr", Scalar::Integer(1));
+        set("share.coordinator.state.topic.replication.factor", Scalar::Integer(replicas));
+        set("share.coordinator.state.topic.min.isr", Scalar::Integer(1));
     }
 }
 
@@ -343,9 +304,7 @@ mod tests {
         let scenario = Scenario::read(text, "shop").expect("the scenario is valid");
         let (cluster, _) = ClusterDefinition::served(Some(&scenario), Timestamp::RUN_START)
             .expect("the cluster can be served");
-        let keys =
-            Document::from_entry("name", "served").with("duration", "1s").concat(cluster.tables);
-        let served = keys.read_generated("served").expect("the cluster is valid");
+        let served = Scenario::from_value(&cluster.tables, "served").expect("the cluster is valid");
         assert_eq!(served.cluster.config.default_replication_factor, 3);
         assert_eq!(served.topics, scenario.topics);
     }
@@ -361,11 +320,7 @@ mod tests {
         let (cluster, _) = ClusterDefinition::served(Some(&scenario), Timestamp::RUN_START)
             .expect("the cluster can be served");
         let delays = |cluster: ClusterDefinition| -> Vec<Option<String>> {
-            cluster
-                .faults
-                .iter()
-                .map(|fault| fault.string("delay-after").map(str::to_owned))
-                .collect()
+            cluster.tables.faults.iter().map(|fault| Some(fault.delay_after?.to_string())).collect()
         };
         assert_eq!(delays(cluster.clone()), [None, None, Some("1s".to_owned())]);
         assert_eq!(

@@ -16,9 +16,10 @@ use super::script::ScriptEntry;
 use crate::broker::Broker;
 use crate::event::{ClientFact, Event, Fact, RunFacts, ShareFact};
 use crate::ids::{ProcessId, Step};
-use crate::scenario::fault_kinds::{ClientIds, FaultKind, rename_targets};
+use crate::scenario::fault_kinds::ClientIds;
+use crate::scenario::file::FaultEntry;
 use crate::scenario::internal::Fault;
-use crate::scenario::{DURATION_MAX, Document, ResponseFault, Scenario};
+use crate::scenario::{DURATION_MAX, Scenario};
 use crate::sim::world::World;
 use crate::time::{Duration, Instant};
 use crate::trace::file::TraceFile;
@@ -275,7 +276,7 @@ impl Live {
         );
         let Some(until) = self.script.add_chaos(at) else { return };
         self.record_external_topics();
-        let scenario = self.script.document_since(at, DURATION_MAX).read_generated("session");
+        let scenario = Scenario::from_value(&self.script.value_since(at, DURATION_MAX), "session");
         // If the table cannot be added, the verdict reports that no random fault fired.
         if let Ok(scenario) = scenario {
             self.world.extend(&scenario, at);
@@ -371,7 +372,7 @@ impl Live {
     /// Replaces each `client.id` in a fault with the client's name in the scenario. A client that
     /// has not yet connected gets its simulated process early, so that the fault can affect its
     /// first request.
-    pub(super) fn use_application_names(&mut self, action: &mut Document) {
+    pub(super) fn use_application_names(&mut self, action: &mut FaultEntry) {
         let Some(mut gateway) = self.gateway.take() else { return };
         let mut scenario_name = |client_id: &str, may_be_new: bool| {
             let is_location = self
@@ -389,17 +390,14 @@ impl Live {
             }
             self.applications.get(client_id).map(|(name, _)| name.clone())
         };
-        if let Some(kind) =
-            FaultKind::from_document(action).filter(|kind| kind.client_ids != ClientIds::Never)
-        {
-            rename_targets(action, |target| {
-                scenario_name(target, kind.client_ids == ClientIds::Any)
-            });
+        if let Some(kind) = action.kind().filter(|kind| kind.client_ids != ClientIds::Never) {
+            for target in action.sides_mut().into_iter().flatten() {
+                if let Some(name) = scenario_name(target, kind.client_ids == ClientIds::Any) {
+                    *target = name;
+                }
+            }
         }
-        action.change_strings(|key, text| {
-            let client = response_fault_client(key, text)?;
-            Some(with_client(text, client, &scenario_name(client, true)?))
-        });
+        rename_client(action, |client| scenario_name(client, true));
         self.gateway = Some(gateway);
     }
 
@@ -422,7 +420,8 @@ impl Live {
         }
         entry.into_iter().for_each(|entry| self.script.add(at, entry));
         self.record_external_topics();
-        let Ok(scenario) = self.script.document_since(at, DURATION_MAX).read_generated("session")
+        let Ok(scenario) =
+            Scenario::from_value(&self.script.value_since(at, DURATION_MAX), "session")
         else {
             self.script.remove_from(at, size);
             return self.admin;
@@ -435,13 +434,17 @@ impl Live {
     }
 }
 
-/// Returns the client that a response fault selects, if `key` is `response`.
-pub(super) fn response_fault_client<'t>(key: &str, text: &'t str) -> Option<&'t str> {
-    ResponseFault::client_filter(text).filter(|_| key == "response")
+/// Renames the client that a response fault selects.
+pub(super) fn rename_client(fault: &mut FaultEntry, rename: impl FnOnce(&str) -> Option<String>) {
+    if let Some((client, rule)) = fault.response_client().zip(fault.response.as_ref())
+        && let Some(name) = rename(client)
+    {
+        fault.response = Some(with_client(rule, client, &name));
+    }
 }
 
 /// Renames the client in a response fault's `client=` filter.
-pub(super) fn with_client(response: &str, client: &str, name: &str) -> String {
+fn with_client(response: &str, client: &str, name: &str) -> String {
     let (old, new) = (format!("client={client}"), format!("client={name}"));
     response
         .split(',')

@@ -5,26 +5,28 @@ use super::{InjectionResult, Live, limits};
 use crate::config::nearest;
 use crate::event::{Fact, FaultFact};
 use crate::ids::ProcessId;
+use crate::scenario::Scenario;
+use crate::scenario::file::FaultEntry;
 use crate::scenario::internal::{Action, Fault, Selector};
-use crate::scenario::{DURATION_MAX, Document, Role, ScenarioError};
+use crate::scenario::{DURATION_MAX, Role, ScenarioError};
 use crate::time::Duration;
 
 impl Live {
     /// Injects a fault immediately. `action` contains the keys of a `[[faults]]` table, without
-    /// `at`. If `duration_key` names the fault's duration key, the fault lasts until
+    /// `at`. If `is_open` is set, the fault lasts until
     /// [`Live::end_fault`] is called. Returns the same errors as [`Live::run_admin_command`].
     ///
     /// In a session with external clients, the fault can have the key `after`. It then waits for
     /// that event, and its targets are resolved when it fires.
     pub fn inject(
         &mut self,
-        mut action: Document,
-        duration_key: Option<&'static str>,
+        mut action: FaultEntry,
+        is_open: bool,
     ) -> Result<InjectionResult, ScenarioError> {
-        check(&action, duration_key)?;
+        check(&action, is_open)?;
         // In the saved scenario, the fault would also react to an event that occurred before the
         // fault was injected.
-        if action.has("after") && !self.is_served() {
+        if action.after.is_some() && !self.is_served() {
             let (message, help) = (
                 "`after` requires a cluster with external clients",
                 "wait for the event, then inject the fault",
@@ -33,7 +35,9 @@ impl Live {
         }
         self.use_application_names(&mut action);
         let number = self.script.fault_count();
-        let Some(matched) = self.execute(vec![ScriptEntry::Fault { action, duration_key }])? else {
+        let Some(matched) =
+            self.execute(vec![ScriptEntry::Fault { action: Box::new(action), is_open }])?
+        else {
             return Ok(InjectionResult { number, was_missed: true, matched: Vec::new() });
         };
         let mut was_missed = false;
@@ -45,12 +49,8 @@ impl Live {
     }
 
     /// Like [`Live::inject`], but `action` is TOML with one key on each line.
-    pub fn fault(
-        &mut self,
-        action: &str,
-        duration_key: Option<&'static str>,
-    ) -> Result<InjectionResult, ScenarioError> {
-        self.inject(Document::parse(action, "fault")?, duration_key)
+    pub fn fault(&mut self, action: &str, is_open: bool) -> Result<InjectionResult, ScenarioError> {
+        self.inject(FaultEntry::parse(action, "fault")?, is_open)
     }
 
     /// Returns the processes that each target of the faults matches now, or `None` if a fault
@@ -102,37 +102,33 @@ impl Live {
 
     /// Returns the processes that each target of a fault matches now, without injecting the fault.
     /// Returns `None` if the fault is invalid.
-    pub fn targets_of(&mut self, action: Document) -> Option<Vec<Vec<ProcessId>>> {
-        check(&action, None).ok()?;
+    pub fn targets_of(&mut self, action: FaultEntry) -> Option<Vec<Vec<ProcessId>>> {
+        check(&action, false).ok()?;
         self.record_external_topics();
-        let mut session = self.script.document_since(self.next_command_time(), DURATION_MAX);
-        session.push("faults", Document::from_entry("at", Duration::ZERO).concat(action));
-        let scenario = session.read_generated("session").ok()?;
+        let mut session = self.script.value_since(self.next_command_time(), DURATION_MAX);
+        session.faults.push(action.at(Duration::ZERO));
+        let scenario = Scenario::from_value(&session, "session").ok()?;
         Some(self.world.targets().matched_by(&scenario.faults.last()?.action).into_iter().collect())
     }
 
     /// Like [`Live::targets_of`], but `action` is TOML with one key on each line.
     pub fn matched_by(&mut self, action: &str) -> Option<Vec<Vec<ProcessId>>> {
-        self.targets_of(Document::parse(action, "fault").ok()?)
+        self.targets_of(FaultEntry::parse(action, "fault").ok()?)
     }
 }
 
-/// Returns an error if a fault has a table header or a key that the session sets.
-fn check(action: &Document, duration_key: Option<&str>) -> Result<(), ScenarioError> {
-    let mut reserved =
-        ["at"].into_iter().chain(duration_key.into_iter().flat_map(|key| [key, "heal"]));
-    let (message, help) = match reserved.find(|key| action.has(key)) {
-        Some(key) => (
-            format!("`{key}` cannot be set, because the session determines this time"),
-            format!("remove `{key}`"),
-        ),
-        None if !action.has_header() => return Ok(()),
-        None => (
-            "a fault can contain only keys, not a table header such as [[faults]]".into(),
-            "inject each fault separately".into(),
-        ),
+/// Returns an error if a fault has a key that the session sets.
+fn check(action: &FaultEntry, is_open: bool) -> Result<(), ScenarioError> {
+    let stated = [
+        ("at", action.at.is_some()),
+        (action.ending().key().unwrap_or_default(), is_open && action.duration().is_some()),
+        ("heal", is_open && action.heal.is_some()),
+    ];
+    let Some((key, _)) = stated.into_iter().find(|(_, is_stated)| *is_stated) else {
+        return Ok(());
     };
-    Err(fault_error(message, help))
+    let message = format!("`{key}` cannot be set, because the session determines this time");
+    Err(fault_error(message, format!("remove `{key}`")))
 }
 
 fn fault_error(message: String, help: String) -> ScenarioError {

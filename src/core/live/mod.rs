@@ -7,7 +7,7 @@
 //!
 //! Invariant: a saved session ([`Live::save`]) is a scenario that produces the same events with the
 //! same seed, except for the scenario text in `RunStarted`. To guarantee this, each command is
-//! added to the session's [`Document`] and validated by the scenario reader before it is executed.
+//! added to the session's [`ScenarioFile`] and validated by the scenario reader before it is executed.
 //! Each client also gets an explicit `number`, assigned in start order.
 
 pub(crate) mod admin_call;
@@ -38,7 +38,7 @@ use crate::event::{ClientFact, Event, Fact, Names, SentRecord};
 use crate::ids::{BrokerId, BrokerSet, Digest, Offset, ProcessId, Step, TopicPartition};
 use crate::protocol::Response;
 use crate::record::Record;
-use crate::scenario::{DURATION_MAX, Document, Scenario, ScenarioError, When, without_passwords};
+use crate::scenario::{DURATION_MAX, Scenario, ScenarioError, When, without_passwords};
 use crate::sim::disk::SimDisk;
 use crate::sim::report::FaultEffect;
 use crate::sim::world::{LocatedEvent, World};
@@ -47,6 +47,7 @@ use crate::time::{Duration, Instant, Timestamp};
 use tribunal_model::internal::{LongTimers, RecentHeaders};
 use tribunal_sim::internal::{note_timers, take_notes};
 
+use crate::scenario::file::{ConsumerEntry, ScenarioFile};
 pub use client_options::{ConsumerOptions, RecordOptions, ShareConsumerOptions};
 pub use cluster_definition::ClusterDefinition;
 use external_clients::Gateway;
@@ -55,7 +56,7 @@ pub use observed::Halt;
 use observed::ObservedState;
 pub use producer_calls::{SendOutcome, TransactionCallOutcome};
 pub use results::{AdminResult, InjectionResult};
-use script::{ClientTable, ScriptEntry, SessionScript};
+use script::{ClientKeys, ScriptEntry, SessionScript};
 pub use session_file::RecordingExtent;
 use session_file::SessionWriter;
 
@@ -129,7 +130,7 @@ impl Live {
     /// Starts the cluster that `cluster` defines for external clients. Returns an error if the
     /// definition is invalid.
     pub fn start_cluster(seed: u64, cluster: ClusterDefinition) -> Result<Self, ScenarioError> {
-        Self::run(SessionScript::for_cluster(seed, cluster)?, Some(Vec::new()))
+        Self::run(SessionScript::for_cluster(seed, cluster), Some(Vec::new()))
     }
 
     fn run(
@@ -138,7 +139,7 @@ impl Live {
     ) -> Result<Self, ScenarioError> {
         let applications = script.add_referenced_applications();
         let seed = script.seed();
-        let scenario = script.full_document(DURATION_MAX).read_generated("session")?;
+        let scenario = Scenario::from_value(&script.full_value(DURATION_MAX), "session")?;
         let mut world = World::new(&scenario, seed, &[], true);
         if startup_events.is_some() {
             world.record_inputs(&scenario, seed);
@@ -328,20 +329,20 @@ impl Live {
     /// Returns the session as the text of a scenario file.
     #[must_use]
     pub fn save(&self) -> String {
-        without_passwords(self.document().text().to_owned())
+        without_passwords(self.value().to_toml())
     }
 
     /// Returns the session as a scenario, or an error if the session exceeds the limits of a
     /// scenario.
     pub fn scenario(&self) -> Result<Scenario, ScenarioError> {
-        self.document().read_generated("session")
+        Scenario::from_value(&self.value(), "session")
     }
 
-    fn document(&self) -> Document {
+    fn value(&self) -> ScenarioFile {
         // The scenario reader rejects a fault that ends after the run.
         let end = self.now().max(self.faults_end).0;
         // End the run at the first whole millisecond after the last event.
-        self.script.full_document(Duration((end / 1_000 + 1) * 1_000).min(DURATION_MAX))
+        self.script.full_value(Duration((end / 1_000 + 1) * 1_000).min(DURATION_MAX))
     }
 
     /// Like [`Live::run_admin_command`], for a typed command.
@@ -382,12 +383,11 @@ impl Live {
         consumer: &ConsumerOptions,
     ) -> Result<(String, ProcessId), ScenarioError> {
         let (id, number) = self.script.next_client('c');
-        let keys = consumer.to_document()?;
+        let keys = consumer.to_entry();
         self.execute(vec![ScriptEntry::Client {
-            table: ClientTable::Consumers,
             id: id.clone(),
             number,
-            keys,
+            keys: Box::new(ClientKeys::Consumer(keys)),
         }])?;
         let process = client(number);
         self.consumer = Some(process);
@@ -407,7 +407,7 @@ impl Live {
         name: Option<&str>,
         consumer: &ConsumerOptions,
     ) -> Result<(String, ProcessId), ScenarioError> {
-        self.start_background(name, consumer.to_document()?)
+        self.start_background(name, consumer.to_entry())
     }
 
     /// Like [`Live::start_member`], but starts a member of a share group.
@@ -417,13 +417,13 @@ impl Live {
         name: Option<&str>,
         consumer: &ShareConsumerOptions,
     ) -> Result<(String, ProcessId), ScenarioError> {
-        self.start_background(name, consumer.to_document())
+        self.start_background(name, consumer.to_entry())
     }
 
     fn start_background(
         &mut self,
         name: Option<&str>,
-        keys: Document,
+        keys: ConsumerEntry,
     ) -> Result<(String, ProcessId), ScenarioError> {
         let (next, number) = self.script.next_client('c');
         let id = name.map_or(next, str::to_owned);
@@ -435,10 +435,9 @@ impl Live {
             ));
         }
         self.execute(vec![ScriptEntry::Client {
-            table: ClientTable::Consumers,
             id: id.clone(),
             number,
-            keys,
+            keys: Box::new(ClientKeys::Consumer(keys)),
         }])?;
         let process = client(number);
         self.members.add(process);
@@ -528,8 +527,7 @@ impl Live {
     /// simulation itself.
     #[must_use]
     pub fn cluster_setting(&self, key: &str) -> Option<String> {
-        let value = self.script.cluster().tables.table("cluster")?.table("config")?.get(key)?;
-        Some(value.as_str().map_or_else(|| value.sorted_text(), str::to_owned))
+        self.script.cluster().tables.cluster.config.get(key).map(ToString::to_string)
     }
 
     /// Returns whether the cluster is being served to external clients.
@@ -673,7 +671,7 @@ impl Live {
         let size = self.script.size();
         entries.into_iter().for_each(|entry| self.script.add(at, entry));
         self.record_external_topics();
-        let parsed = self.script.document_since(at, DURATION_MAX).read_generated("session");
+        let parsed = Scenario::from_value(&self.script.value_since(at, DURATION_MAX), "session");
         // Remove a rejected entry from the scenario text. Otherwise, the entry would cause every
         // later command to fail.
         let scenario = parsed.inspect_err(|_| self.script.remove_from(at, size))?;

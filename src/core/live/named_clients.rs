@@ -5,8 +5,9 @@
 //! name as its `client.id`.
 
 use crate::ids::ProcessId;
-use crate::scenario::fault_kinds::{ClientIds, FaultKind, change_sides};
-use crate::scenario::{Document, Role, Scenario, ScenarioError, Trigger, When};
+use crate::scenario::fault_kinds::ClientIds;
+use crate::scenario::file::FaultEntry;
+use crate::scenario::{Role, Scenario, ScenarioError, Trigger, When};
 use crate::sorted::SortedSet;
 use tribunal_scenario::internal::{Effect, Fault, Selector};
 
@@ -16,10 +17,10 @@ const FIRST_INSTANCE: &str = "app1";
 /// Returns the client names that the faults target. A target that selects several consumers is
 /// replaced with their names, because the session does not contain the scenario's `[[consumers]]`
 /// tables.
-pub(super) fn resolve(faults: &mut [Document], scenario: &Scenario) -> SortedSet<String> {
+pub(super) fn resolve(faults: &mut [FaultEntry], scenario: &Scenario) -> SortedSet<String> {
     let declared: SortedSet<String> = names(scenario).collect();
     let mut targeted = SortedSet::new();
-    let mut expand = |original: &[&str]| {
+    let mut expand = |original: &mut Vec<String>| {
         let mut targets: Vec<String> = Vec::new();
         for target in original.iter().flat_map(|target| expand_target(target, scenario)) {
             if !targets.contains(&target) {
@@ -27,11 +28,11 @@ pub(super) fn resolve(faults: &mut [Document], scenario: &Scenario) -> SortedSet
             }
         }
         targeted.extend(targets.iter().filter(|target| declared.contains(*target)).cloned());
-        targets
+        *original = targets;
     };
     for fault in faults {
-        if FaultKind::from_document(fault).is_some_and(|kind| kind.client_ids != ClientIds::Never) {
-            change_sides(fault, &mut expand);
+        if fault.kind().is_some_and(|kind| kind.client_ids != ClientIds::Never) {
+            fault.sides_mut().into_iter().for_each(&mut expand);
         }
     }
     // These faults are accepted only for instances.
@@ -99,7 +100,7 @@ pub(super) fn check(
     else {
         return Ok(());
     };
-    let message = format!("the fault on line {} ({}) {problem}", fault.line, fault.text);
+    let message = format!("the fault on line {} ({}) {problem}", fault.line, fault.description);
     Err(ScenarioError {
         file: scenario.file.clone(),
         ..super::limits::session_error(message, Some(help.to_owned()))

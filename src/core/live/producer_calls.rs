@@ -1,11 +1,12 @@
 //! Producer calls in a live session, and their results.
 
-use super::script::{ClientTable, ScriptEntry};
-use super::{COMMAND_TIMEOUT, Live, RecordOptions, client, client_options};
+use super::script::{ClientKeys, ScriptEntry};
+use super::{COMMAND_TIMEOUT, Live, RecordOptions, client};
 use crate::error::ErrorCode;
 use crate::event::{ClientFact, Fact, ProducerState, TransactionCall};
 use crate::ids::{Offset, ProcessId, SendId, TopicPartition};
-use crate::scenario::{Document, ScenarioError};
+use crate::scenario::ScenarioError;
+use crate::scenario::file::{self, ProducerCall, ProducerEntry, Time, Word};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
@@ -50,9 +51,9 @@ impl Live {
         config: &[(String, String)],
         record: &RecordOptions,
     ) -> Result<SendOutcome, ScenarioError> {
-        let process = self.call_producer(topic, config, |id| ScriptEntry::Call {
+        let process = self.call_producer(topic, config, |id| ScriptEntry::Send {
             id,
-            call: record.to_document(),
+            record: record.to_entry(),
         })?;
         let (mut send_id, mut send_outcome) = (None, None);
         self.run_for(COMMAND_TIMEOUT, |event| {
@@ -82,7 +83,7 @@ impl Live {
         config: &[(String, String)],
         call: TransactionCall,
     ) -> Result<TransactionCallOutcome, ScenarioError> {
-        let keys = Document::from_entry("call", client_options::call_name(call));
+        let keys = ProducerCall { at: Time::default(), call: Word(call), offsets: None };
         let process =
             self.call_producer(topic, config, |id| ScriptEntry::Transact { id, call: keys })?;
         let mut result = None;
@@ -124,16 +125,15 @@ impl Live {
         config: &[(String, String)],
         call: impl FnOnce(String) -> ScriptEntry,
     ) -> Result<ProcessId, ScenarioError> {
-        let keys = Document::from_entry("topic", topic).with_config(config);
+        let keys = ClientKeys::Producer(ProducerEntry {
+            topic: topic.to_owned(),
+            config: file::config(config.iter().cloned()),
+            ..ProducerEntry::default()
+        });
         let mut entries = Vec::new();
         let (id, number) = self.script.find_producer(&keys).unwrap_or_else(|| {
             let (id, number) = self.script.next_client('p');
-            entries.push(ScriptEntry::Client {
-                table: ClientTable::Producers,
-                id: id.clone(),
-                number,
-                keys,
-            });
+            entries.push(ScriptEntry::Client { id: id.clone(), number, keys: Box::new(keys) });
             (id, number)
         });
         entries.push(call(id));

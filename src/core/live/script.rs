@@ -1,11 +1,14 @@
 //! Collects the commands of a live session into a scenario.
 
 use super::cluster_definition::{ClusterDefinition, DeferredChaos};
-use super::external_clients::{response_fault_client, with_client};
+use super::external_clients::rename_client;
 use crate::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::ids::ProcessId;
-use crate::scenario::fault_kinds::response_client;
-use crate::scenario::{Document, Literal, ScenarioError, is_reserved};
+use crate::scenario::file::{
+    AdminEntry, ConsumerEntry, FaultEntry, Never, ProducerCall, ProducerEntry, ScenarioFile, Seed,
+    SendEntry, Time, TopicEntry, Word,
+};
+use crate::scenario::is_reserved;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Duration, Instant};
 
@@ -14,89 +17,85 @@ pub(super) enum ScriptEntry {
     /// The `do` value of an `[[admin]]` table.
     Admin(String),
     /// A new client.
-    Client { table: ClientTable, id: String, number: usize, keys: Document },
-    /// An entry in a client's `send` or `do` list, excluding the time at which it runs.
-    Call { id: String, call: Document },
-    /// An entry in a transactional producer's `do` list, excluding the time at which it runs.
-    Transact { id: String, call: Document },
-    /// A command that closes a client.
+    Client { id: String, number: usize, keys: Box<ClientKeys> },
+    /// An entry in a producer's `send` list. The script sets its time.
+    Send { id: String, record: SendEntry },
+    /// An entry in a transactional producer's `do` list.
+    Transact { id: String, call: ProducerCall },
+    /// A command that closes a consumer.
     Close { id: String },
-    /// A fault's keys, excluding its start time and duration. If the fault can be ended,
-    /// `duration_key` names the key that sets its duration.
-    Fault { action: Document, duration_key: Option<&'static str> },
+    /// A fault's keys without its start. An open fault lasts until a command ends it.
+    Fault { action: Box<FaultEntry>, is_open: bool },
 }
 
-/// An upper bound on the size in bytes of an entry's table header, times and key names.
-const ENTRY_OVERHEAD: usize = 200;
+/// An upper bound on the size in bytes of an entry's times and numbers.
+const ENTRY_OVERHEAD: usize = 100;
 
 impl ScriptEntry {
     /// Returns the placeholder for an external client, which is a consumer that does nothing.
     pub(super) fn application(id: String, number: usize) -> Self {
-        Self::Client {
-            table: ClientTable::Consumers,
-            id,
-            number,
-            keys: Document::from_entry("do", Vec::<Document>::new()),
-        }
+        let keys = ConsumerEntry { r#do: Some(Vec::new()), ..ConsumerEntry::default() };
+        Self::Client { id, number, keys: Box::new(ClientKeys::Consumer(keys)) }
     }
 
     /// Returns an upper bound on the bytes that the entry adds to the scenario text.
     pub(super) fn size(&self) -> usize {
-        ENTRY_OVERHEAD
-            + match self {
-                Self::Admin(command) => Document::from_entry("do", command).text().len(),
-                Self::Client { id, keys, .. } => id.len() + keys.text().len(),
-                Self::Call { call, .. } | Self::Transact { call, .. } => call.text().len(),
-                Self::Fault { action, .. } => action.text().len(),
-                Self::Close { .. } => 0,
+        let mut file = ScenarioFile::default();
+        match self.clone() {
+            Self::Admin(command) => file.story = Some(command),
+            Self::Client { id, keys, .. } => {
+                file.name = id;
+                keys.add_to(&mut file);
             }
+            Self::Send { record, .. } => file
+                .producers
+                .push(ProducerEntry { send: vec![record], ..ProducerEntry::default() }),
+            Self::Transact { call, .. } => {
+                file.producers.push(ProducerEntry { r#do: vec![call], ..ProducerEntry::default() });
+            }
+            Self::Fault { action, .. } => file.faults.push(*action),
+            Self::Close { .. } => {}
+        }
+        ENTRY_OVERHEAD + file.to_toml().len()
     }
 }
 
 /// The maximum length of an external client's name, in characters.
 const NAME_MAX: usize = 60;
 
-/// The scenario table that defines a client.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ClientTable {
-    Producers,
-    Consumers,
+/// The table of a client, without its name, its number and its start.
+#[derive(Clone, Debug, PartialEq)]
+#[allow(clippy::large_enum_variant, reason = "a session has few clients, and its entries box them")]
+pub(super) enum ClientKeys {
+    Producer(ProducerEntry),
+    Consumer(ConsumerEntry),
 }
 
-impl ClientTable {
-    fn name(self) -> &'static str {
+impl ClientKeys {
+    fn add_to(self, file: &mut ScenarioFile) {
         match self {
-            Self::Producers => "producers",
-            Self::Consumers => "consumers",
-        }
-    }
-
-    fn calls_key(self) -> &'static str {
-        match self {
-            Self::Producers => "send",
-            Self::Consumers => "do",
+            Self::Producer(entry) => file.producers.push(entry),
+            Self::Consumer(entry) => file.consumers.push(entry),
         }
     }
 }
 
 #[derive(Clone, Debug)]
 struct Client {
-    table: ClientTable,
     id: String,
     number: usize,
     start: Instant,
     stop: Option<Instant>,
-    keys: Document,
-    calls: Vec<(Instant, Document)>,
-    /// The transaction calls of a transactional producer.
-    transactions: Vec<(Instant, Document)>,
+    keys: ClientKeys,
+    sends: Vec<SendEntry>,
+    transactions: Vec<ProducerCall>,
 }
 
 #[derive(Clone, Debug)]
 struct Fault {
     at: Instant,
-    action: Document,
-    duration_key: Option<&'static str>,
+    action: FaultEntry,
+    is_open: bool,
     end: Option<Instant>,
 }
 
@@ -105,9 +104,6 @@ struct Fault {
 pub(super) struct SessionScript {
     seed: u64,
     cluster: ClusterDefinition,
-    /// The keys that define the cluster, and the faults that it has from the start.
-    cluster_keys: Document,
-    cluster_faults: Document,
     /// The topics created by external clients, each with its partition count and replication
     /// factor.
     topics: Vec<(String, u32, usize)>,
@@ -120,15 +116,11 @@ pub(super) struct SessionScript {
 
 impl SessionScript {
     pub(super) fn new(seed: u64) -> Self {
-        Self::for_cluster(seed, ClusterDefinition::default()).expect("the default cluster is valid")
+        Self::for_cluster(seed, ClusterDefinition::default())
     }
 
-    pub(super) fn for_cluster(
-        seed: u64,
-        cluster: ClusterDefinition,
-    ) -> Result<Self, ScenarioError> {
-        let (cluster_keys, cluster_faults) = cluster.documents()?;
-        Ok(Self { seed, cluster, cluster_keys, cluster_faults, ..Self::default() })
+    pub(super) fn for_cluster(seed: u64, cluster: ClusterDefinition) -> Self {
+        Self { seed, cluster, ..Self::default() }
     }
 
     pub(super) fn seed(&self) -> u64 {
@@ -192,19 +184,22 @@ impl SessionScript {
     pub(super) fn add_referenced_applications(&mut self) -> SortedMap<String, (String, ProcessId)> {
         let mut applications = SortedMap::new();
         let mut clients: SortedSet<String> = self.cluster.expected.iter().cloned().collect();
-        clients.extend(self.cluster.faults.iter().filter_map(response_client).map(str::to_owned));
+        clients.extend(
+            self.cluster
+                .tables
+                .faults
+                .iter()
+                .filter_map(FaultEntry::response_client)
+                .map(str::to_owned),
+        );
         for client in clients {
             let (id, number) = self.next_external_client(&client);
             applications.insert(client, (id.clone(), super::client(number)));
             self.add(Instant::ZERO, ScriptEntry::application(id, number));
         }
-        self.cluster_faults.change_strings(|key, text| {
-            let client = response_fault_client(key, text)?;
-            applications
-                .get(client)
-                .filter(|(name, _)| name != client)
-                .map(|(name, _)| with_client(text, client, name))
-        });
+        for fault in &mut self.cluster.tables.faults {
+            rename_client(fault, |client| Some(applications.get(client)?.0.clone()));
+        }
         applications
     }
 
@@ -214,10 +209,8 @@ impl SessionScript {
     }
 
     /// Returns the name and client number of the producer with exactly these keys, if one exists.
-    pub(super) fn find_producer(&self, keys: &Document) -> Option<(String, usize)> {
-        let found = self.clients.iter().find(|client| {
-            client.table == ClientTable::Producers && client.keys.text() == keys.text()
-        });
+    pub(super) fn find_producer(&self, keys: &ClientKeys) -> Option<(String, usize)> {
+        let found = self.clients.iter().find(|client| client.keys == *keys);
         found.map(|client| (client.id.clone(), client.number))
     }
 
@@ -228,9 +221,10 @@ impl SessionScript {
                 .strip_prefix("create-topic ")
                 .is_some_and(|rest| rest.split(' ').next() == Some(name))
         };
-        let is_declared = |client: &Client| client.keys.string("topic") == Some(name);
+        let is_declared =
+            |client: &Client| matches!(&client.keys, ClientKeys::Producer(it) if it.topic == name);
         [OFFSETS_TOPIC, TRANSACTIONS_TOPIC].contains(&name)
-            || self.cluster.topics.iter().any(|known| known == name)
+            || self.cluster.tables.topics.iter().any(|topic| topic.name == name)
             || self.admin_commands.iter().any(|(_, command)| creates(command))
             || self.clients.iter().any(is_declared)
     }
@@ -242,10 +236,8 @@ impl SessionScript {
         let [from, until] = [from, until].map(|time| {
             start.plus(time.since(Instant::ZERO)).min(super::limits::last_command_time())
         });
-        table.set("from", from.since(Instant::ZERO));
-        table.set("until", until.since(Instant::ZERO));
-        self.cluster.tables.edit_table("chaos", |chaos| *chaos = table);
-        self.cluster_keys = self.cluster.tables.sorted().ok()?;
+        (table.from, table.until) = (Some(from.into()), Some(until.into()));
+        self.cluster.tables.chaos = Some(table);
         Some(until)
     }
 
@@ -259,7 +251,7 @@ impl SessionScript {
     }
 
     pub(super) fn fault_count(&self) -> usize {
-        self.cluster.faults.len() + self.faults.len()
+        self.cluster.tables.faults.len() + self.faults.len()
     }
 
     /// Adds an entry at time `at`, which must be later than all earlier commands.
@@ -267,26 +259,26 @@ impl SessionScript {
         self.size += entry.size();
         match entry {
             ScriptEntry::Admin(command) => self.admin_commands.push((at, command)),
-            ScriptEntry::Client { table, id, number, keys } => {
+            ScriptEntry::Client { id, number, keys } => {
+                let (sends, transactions) = Default::default();
                 self.clients.push(Client {
-                    table,
                     id,
                     number,
                     start: at,
                     stop: None,
-                    keys,
-                    calls: Vec::new(),
-                    transactions: Vec::new(),
+                    keys: *keys,
+                    sends,
+                    transactions,
                 });
             }
-            ScriptEntry::Call { id, call } => {
+            ScriptEntry::Send { id, record } => {
                 if let Some(client) = self.client_mut(&id) {
-                    client.calls.push((at, call));
+                    client.sends.push(SendEntry { at: at.into(), ..record });
                 }
             }
             ScriptEntry::Transact { id, call } => {
                 if let Some(client) = self.client_mut(&id) {
-                    client.transactions.push((at, call));
+                    client.transactions.push(ProducerCall { at: at.into(), ..call });
                 }
             }
             ScriptEntry::Close { id } => {
@@ -294,8 +286,8 @@ impl SessionScript {
                     client.stop = Some(at);
                 }
             }
-            ScriptEntry::Fault { action, duration_key } => {
-                self.faults.push(Fault { at, action, duration_key, end: None });
+            ScriptEntry::Fault { action, is_open } => {
+                self.faults.push(Fault { at, action: *action, is_open, end: None });
             }
         }
     }
@@ -309,68 +301,59 @@ impl SessionScript {
         self.clients.retain(|client| client.start < at);
         for client in &mut self.clients {
             client.stop = client.stop.filter(|stop| *stop < at);
-            client.calls.retain(|(when, _)| *when < at);
-            client.transactions.retain(|(when, _)| *when < at);
+            client.sends.retain(|send| send.at.instant() < at);
+            client.transactions.retain(|call| call.at.instant() < at);
         }
     }
 
     pub(super) fn end_fault(&mut self, number: usize, at: Instant) {
-        let local_index = number.checked_sub(self.cluster.faults.len());
+        let local_index = number.checked_sub(self.cluster.tables.faults.len());
         if let Some(fault) = local_index.and_then(|number| self.faults.get_mut(number)) {
             fault.end = Some(at);
         }
     }
 
     /// Returns the scenario for the whole session.
-    pub(super) fn full_document(&self, duration: Duration) -> Document {
-        self.document_since(Instant::ZERO, duration)
+    pub(super) fn full_value(&self, duration: Duration) -> ScenarioFile {
+        self.value_since(Instant::ZERO, duration)
     }
 
     /// Returns a scenario that declares all clients and topics but includes only the commands at or
     /// after `from`.
-    pub(super) fn document_since(&self, from: Instant, duration: Duration) -> Document {
-        let mut document = Document::from_entry("name", "session")
-            .with("story", &self.cluster.description)
-            .with("seed", Literal::number(format_args!("{:#x}", self.seed)))
-            .with("duration", duration)
-            .concat(self.cluster_keys.clone());
+    pub(super) fn value_since(&self, from: Instant, duration: Duration) -> ScenarioFile {
         let clients =
             std::iter::once("admin").chain(self.clients.iter().map(|client| client.id.as_str()));
-        self.cluster.clocks(clients).for_each(|clock| document.push("clocks", clock));
-        // Include the faults from the cluster definition only if `from` is zero, so that each fault
-        // is scheduled only once.
-        if from == Instant::ZERO {
-            document = document.concat(self.cluster_faults.clone());
+        let mut file = ScenarioFile {
+            name: "session".to_owned(),
+            story: Some(self.cluster.description.clone()),
+            seed: Some(Seed(self.seed)),
+            duration: Time(duration),
+            clocks: self.cluster.clocks(clients).collect(),
+            ..self.cluster.tables.clone()
+        };
+        // Each fault of the cluster definition is scheduled only once.
+        if from != Instant::ZERO {
+            file.faults.clear();
         }
-        for (name, partitions, replicas) in &self.topics {
-            document.push(
-                "topics",
-                Document::from_entry("name", name)
-                    .with("partitions", *partitions)
-                    .with("replication-factor", *replicas),
-            );
-        }
+        file.topics.extend(self.topics.iter().map(|(name, partitions, replicas)| TopicEntry {
+            name: name.clone(),
+            partitions: Some(*partitions),
+            replication_factor: u16::try_from(*replicas).ok(),
+            ..TopicEntry::default()
+        }));
         // Omit commands earlier than `from`, so that reading does not slow down as the session
         // grows. Keep the commands that create partitions, because the scenario reader rejects
         // references to unknown topics and partitions.
-        for (at, command) in self
+        let commands = self
             .admin_commands
             .iter()
-            .filter(|(at, command)| *at >= from || creates_partitions(command))
-        {
-            document.push("admin", time_entry(*at).with("do", command));
-        }
-        for table in [ClientTable::Producers, ClientTable::Consumers] {
-            self.clients
-                .iter()
-                .filter(|client| client.table == table)
-                .for_each(|client| document.push(table.name(), client.keys(from)));
-        }
-        self.faults
-            .iter()
-            .filter(|fault| fault.at >= from)
-            .for_each(|fault| document.push("faults", fault.keys()));
-        document
+            .filter(|(at, command)| *at >= from || creates_partitions(command));
+        file.admin.extend(
+            commands.map(|(at, command)| AdminEntry { at: (*at).into(), r#do: command.clone() }),
+        );
+        self.clients.iter().for_each(|client| client.keys(from).add_to(&mut file));
+        file.faults.extend(self.faults.iter().filter(|fault| fault.at >= from).map(Fault::keys));
+        file
     }
 
     fn client_mut(&mut self, id: &str) -> Option<&mut Client> {
@@ -379,50 +362,38 @@ impl SessionScript {
 }
 
 impl Client {
-    fn keys(&self, from: Instant) -> Document {
-        // Always keep the first call, because a transactional producer with no explicit calls would
-        // begin and end transactions automatically.
-        let transactions = self
-            .transactions
-            .iter()
-            .enumerate()
-            .filter(|(index, (at, _))| *index == 0 || *at >= from);
-        Document::from_entry("id", &self.id)
-            .with("number", self.number)
-            .with("start", self.start.since(Instant::ZERO))
-            .concat(self.keys.clone())
-            .with_some(
-                "stop",
-                self.stop.filter(|stop| *stop >= from).map(|stop| stop.since(Instant::ZERO)),
-            )
-            .with_some(
-                self.table.calls_key(),
-                call_list(self.calls.iter().filter(|(at, _)| *at >= from)),
-            )
-            .with_some("do", call_list(transactions.map(|(_, call)| call)))
+    fn keys(&self, from: Instant) -> ClientKeys {
+        let (id, number, start) =
+            (self.id.clone(), self.number.try_into().ok(), Some(self.start.into()));
+        let from = Time::from(from);
+        match self.keys.clone() {
+            ClientKeys::Producer(keys) => {
+                // Always keep the first call, because a transactional producer with no explicit calls
+                // would begin and end transactions automatically.
+                let later = self.transactions.iter().skip(1).filter(|call| call.at >= from);
+                let r#do = self.transactions.first().into_iter().chain(later).cloned().collect();
+                let send = self.sends.iter().filter(|send| send.at >= from).cloned().collect();
+                ClientKeys::Producer(ProducerEntry { id, number, start, send, r#do, ..keys })
+            }
+            ClientKeys::Consumer(keys) => {
+                let stop = self.stop.map(Time::from).filter(|stop| *stop >= from);
+                ClientKeys::Consumer(ConsumerEntry { id, number, start, stop, ..keys })
+            }
+        }
     }
 }
 
-fn call_list<'c>(calls: impl Iterator<Item = &'c (Instant, Document)>) -> Option<Literal> {
-    let calls: Vec<Literal> =
-        calls.map(|(at, call)| time_entry(*at).concat(call.clone()).into()).collect();
-    (!calls.is_empty()).then(|| Literal::lines(calls))
-}
-
 impl Fault {
-    fn keys(&self) -> Document {
-        let keys = if self.action.has("after") {
-            self.action.clone()
-        } else {
-            time_entry(self.at).concat(self.action.clone())
-        };
-        match (self.duration_key, self.end) {
-            (Some(key), Some(end)) => keys.with(key, end.since(self.at)),
-            // The fault lasts until `end_fault` is called, but the scenario reader requires every
-            // fault to state when it ends.
-            (Some(_), None) => keys.with("heal", "never"),
-            (None, _) => keys,
+    fn keys(&self) -> FaultEntry {
+        let mut keys = self.action.clone();
+        keys.at = keys.after.is_none().then_some(self.at.into());
+        match self.end.filter(|_| self.is_open) {
+            Some(end) => keys.set_duration(Some(end.since(self.at))),
+            // The scenario reader requires every fault to state when it ends.
+            None if self.is_open => keys.heal = Some(Word(Never::Never)),
+            None => {}
         }
+        keys
     }
 }
 
@@ -431,28 +402,27 @@ fn creates_partitions(command: &str) -> bool {
     command.starts_with("create-topic ") || command.starts_with("create-partitions ")
 }
 
-fn time_entry(at: Instant) -> Document {
-    Document::from_entry("at", at.since(Instant::ZERO))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn application_targeted_by_fault_is_declared_at_startup() {
-        let fault = |response: &str| Document::from_entry("at", "1s").with("response", response);
+        let fault = |response: &str| {
+            FaultEntry { response: Some(response.to_owned()), ..FaultEntry::default() }
+                .at(Duration::from_secs(1))
+        };
         let mut cluster = ClusterDefinition::default();
-        cluster.faults =
+        cluster.tables.faults =
             ["Produce=drop,client=my.shop", "Fetch=1s,client=my.shop.2,times=2"].map(fault).into();
-        let mut script = SessionScript::for_cluster(1, cluster).expect("the cluster is valid");
+        let mut script = SessionScript::for_cluster(1, cluster);
         let applications = script.add_referenced_applications();
         let names: Vec<(&str, &str)> = applications
             .iter()
             .map(|(client, (name, _))| (client.as_str(), name.as_str()))
             .collect();
         assert_eq!(names, [("my.shop", "my-shop"), ("my.shop.2", "my-shop-2")]);
-        let text = script.full_document(Duration::from_secs(9)).text().to_owned();
+        let text = script.full_value(Duration::from_secs(9)).to_toml();
         assert!(
             text.contains("client=my-shop\"") && text.contains("client=my-shop-2,times=2\""),
             "{text}"
@@ -464,20 +434,19 @@ mod tests {
     fn session_script_omits_removed_entries() {
         let mut script = SessionScript::new(7);
         script.add(Instant(1_000), ScriptEntry::Admin("create-topic orders".to_owned()));
-        let (before, size) =
-            (script.full_document(Duration::from_secs(1)).text().to_owned(), script.size());
-        let (id, keys) = ("c1".to_owned(), Document::from_entry("assign", vec!["orders-0"]));
-        script.add(
-            Instant(2_000),
-            ScriptEntry::Client { table: ClientTable::Consumers, id: id.clone(), number: 2, keys },
-        );
+        let (before, size) = (script.full_value(Duration::from_secs(1)).to_toml(), script.size());
+        let id = "c1".to_owned();
+        script.add(Instant(2_000), ScriptEntry::application(id.clone(), 2));
         script.add(Instant(2_000), ScriptEntry::Close { id });
         script.add(
             Instant(2_000),
-            ScriptEntry::Fault { action: Document::from_entry("crash", "b1"), duration_key: None },
+            ScriptEntry::Fault {
+                action: Box::new(FaultEntry { crash: Some("b1".into()), ..FaultEntry::default() }),
+                is_open: false,
+            },
         );
-        assert_ne!(script.full_document(Duration::from_secs(1)).text().to_owned(), before);
+        assert_ne!(script.full_value(Duration::from_secs(1)).to_toml(), before);
         script.remove_from(Instant(2_000), size);
-        assert_eq!(script.full_document(Duration::from_secs(1)).text().to_owned(), before);
+        assert_eq!(script.full_value(Duration::from_secs(1)).to_toml(), before);
     }
 }

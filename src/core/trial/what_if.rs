@@ -7,11 +7,12 @@
 
 use crate::choice::{ChoiceKind, Pin, Subject};
 use crate::config::Profile;
+use crate::event::DiskFault;
 use crate::event::{ApiKey, Event, Fact, Names, NetworkFact, event_at};
 use crate::ids::{ProcessId, Step};
-use crate::scenario::{
-    Document, Literal, Scenario, ScenarioError, format_time, response_fault_apis,
-};
+use crate::scenario::file::FaultEntry;
+use crate::scenario::internal::{ClockOffset, Effect};
+use crate::scenario::{Scenario, ScenarioError, format_time, response_fault_apis};
 use crate::sorted::StableSort;
 use crate::time::Duration;
 use crate::trace::View;
@@ -160,11 +161,11 @@ fn process_changes(
     let left =
         Duration::from_millis((scenario.duration.0.saturating_sub(view.at().0) / 2_000).max(1));
     let factor = if scenario.profile == Profile::Kafka { 10 } else { 1 };
-    let [short, long] =
-        [1, 3].map(|seconds| format_time(Duration::from_secs(seconds * factor).min(left)));
+    let [short, long] = [1, 3].map(|seconds| Duration::from_secs(seconds * factor).min(left));
+    let [briefly, longer] = [short, long].map(format_time);
     let name: &str = &name;
     if matches!(state, ProcessState::Down(_) | ProcessState::Halted | ProcessState::Stopped) {
-        return vec![fault("restarts", at, Document::from_entry("restart", name))];
+        return vec![fault("restarts", at, FaultEntry::on(&Effect::Restart, name))];
     }
     if state == ProcessState::NotStarted {
         return Vec::new();
@@ -176,58 +177,42 @@ fn process_changes(
         .filter(|other| *other != process && *other != ProcessId::World)
         .map(|other| names.process(other).to_string())
         .collect();
-    let delay = Document::from_entry("from", name).with("to", others.clone()).with("by", "300ms");
-    let disk = |fault: &str| Document::from_entry("of", name).with("fault", fault);
-    let changes: [(&str, Document); 10] = [
+    let slow = Duration::from_millis(300);
+    let on = |effect| FaultEntry::on(&effect, name);
+    let link = |effect| FaultEntry::between(&effect, name, others.clone()).lasting(long);
+    let disk = |failure, stall, times| {
+        on(Effect::Disk { failure, file: None, stall, times, capacity: None })
+    };
+    let changes: [(&str, FaultEntry); 10] = [
+        (&format!("crashes and restarts after {briefly}"), on(Effect::Crash).lasting(short)),
+        ("crashes and stays down", on(Effect::Crash)),
         (
-            &format!("crashes and restarts after {short}"),
-            Document::from_entry("crash", name).with("restart-after", &short),
+            &format!("loses power and unsynced data, restarts after {briefly}"),
+            on(Effect::PowerOff).lasting(short),
         ),
-        ("crashes and stays down", Document::from_entry("crash", name)),
+        (&format!("pauses for {longer}"), on(Effect::Pause).lasting(long)),
+        (&format!("is isolated from the network for {longer}"), link(Effect::PARTITION)),
         (
-            &format!("loses power and unsynced data, restarts after {short}"),
-            Document::from_entry("power-off", name).with("restart-after", &short),
-        ),
-        (
-            &format!("pauses for {long}"),
-            Document::from_entry("pause", name).with("resume-after", &long),
-        ),
-        (
-            &format!("is isolated from the network for {long}"),
-            Document::from_entry("cut", vec![Literal::from(name), others.into()])
-                .with("heal-after", &long),
-        ),
-        (
-            &format!("has its messages delayed by 300ms for {long}"),
-            Document::from_entry("delay", delay).with("heal-after", &long),
+            &format!("has its messages delayed by 300ms for {longer}"),
+            link(Effect::Delay { only: None, by: slow, up_to: None }),
         ),
         (
             "has its clock jump 1h ahead",
-            Document::from_entry(
-                "clock-jump",
-                Document::from_entry("process", name).with("by", "1h"),
-            ),
+            on(Effect::ClockJump { by: ClockOffset { us: 3_600_000_000 } }),
         ),
+        ("fails its next disk sync", disk(DiskFault::SyncFailed, None, Some(1))),
         (
-            "fails its next disk sync",
-            Document::from_entry("disk", disk("sync-fails").with("times", 1)),
+            &format!("has disk stalls for {briefly}"),
+            disk(DiskFault::Stalled, Some(slow), None).lasting(short),
         ),
-        (
-            &format!("has disk stalls for {short}"),
-            Document::from_entry("disk", disk("stalls").with("stall", "300ms"))
-                .with("heal-after", &short),
-        ),
-        ("shuts down gracefully", Document::from_entry("shutdown", name)),
+        ("shuts down gracefully", on(Effect::ShutDown)),
     ];
     changes.map(|(text, keys)| fault(text, at, keys)).into()
 }
 
 /// Returns the change that injects a fault at the time `at`.
-fn fault(text: &str, at: Duration, keys: Document) -> Change {
-    Change {
-        text: text.to_owned(),
-        argument: Argument::Fault(Document::from_entry("at", at).concat(keys).one_line()),
-    }
+fn fault(text: &str, at: Duration, keys: FaultEntry) -> Change {
+    Change { text: text.to_owned(), argument: Argument::Fault(keys.at(at).one_line()) }
 }
 
 fn message_changes(scenario: &Scenario, events: &[Event], sent: Step) -> Vec<Change> {
@@ -301,7 +286,10 @@ fn response_changes(events: &[Event], names: &Names, sent: Step) -> Vec<Change> 
         fault(
             text,
             at,
-            Document::from_entry("response", format!("{api}={effect},from={from},client={client}")),
+            FaultEntry {
+                response: Some(format!("{api}={effect},from={from},client={client}")),
+                ..FaultEntry::default()
+            },
         )
     };
     let mut changes = if message.is_response {

@@ -3,6 +3,35 @@
 
 use thiserror::Error;
 
+/// A configuration key that the simulator models. Code names one by its field, as in
+/// `ProducerConfig::KEY.acks`, so a misspelled key does not compile.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[doc(hidden)]
+pub struct KafkaKey(&'static str);
+
+impl KafkaKey {
+    pub(super) const fn declared(name: &'static str) -> Self {
+        Self(name)
+    }
+
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        self.0
+    }
+}
+
+impl From<&Key> for KafkaKey {
+    fn from(key: &Key) -> Self {
+        Self(key.name)
+    }
+}
+
+impl std::fmt::Display for KafkaKey {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.0)
+    }
+}
+
 /// An error from setting a configuration key.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ConfigError {
@@ -74,7 +103,14 @@ macro_rules! config {
         #[derive(Clone, Debug, PartialEq)]
         pub struct $name { $($(#[doc = $doc])+ pub $field: $type,)* $($(#[doc = $own_doc])+ pub $own: $own_type)? }
 
+        /// The typed key of each field.
+        pub struct Keys { $(pub $field: $crate::config::KafkaKey),* }
+
         impl $name {
+            /// The typed key of each field, for changes to a scenario.
+            #[doc(hidden)]
+            pub const KEY: Keys = Keys { $($field: $crate::config::KafkaKey::declared($key)),* };
+
             /// All configuration keys that the simulator models.
             pub const KEYS: &[$crate::config::Key] = &[$($crate::config::Key {
                 name: $key,

@@ -20,6 +20,8 @@ mod definition;
 mod group;
 #[doc(hidden)]
 pub mod known;
+#[doc(hidden)]
+pub mod librdkafka;
 mod lookup;
 mod nearest;
 mod policy;
@@ -36,7 +38,7 @@ mod variants;
 
 pub use broker::BrokerConfig;
 pub use consumer::ConsumerConfig;
-pub use declare::{ConfigError, Key};
+pub use declare::{ConfigError, KafkaKey, Key};
 pub use group::GroupTimings;
 pub use lookup::{Hint, Lookup, Owner, SYNONYMS, Synonym};
 pub use nearest::nearest;

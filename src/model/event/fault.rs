@@ -3,9 +3,10 @@
 
 use std::sync::Arc;
 
+use super::FaultDescription;
 use super::canonical::{Field, newtypes};
 use super::facts::facts;
-use super::text::{named_display, optional};
+use super::text::named_display;
 use crate::error::StorageError;
 use crate::ids::ProcessId;
 
@@ -14,18 +15,17 @@ facts! {
     "fault" FaultFact |event, ctx| {
         /// A fault fired. `target` is the process that the fault selected, if any.
         [600] FaultStruck { fault: FaultIndex, target: Option<ProcessId> }
-            Fault "fault: {fault}{target}" (target = optional(*target, |target| format!(" [{}]", ctx.names.process(target))))
+            Fault "{fault}" (fault = ctx.names.fault_parts(*fault, *target).clause())
         /// A fault ended.
         [601] FaultHealed { fault: FaultIndex, target: Option<ProcessId> }
-            Back "end of fault: {fault}{target}"
-            (fault = ctx.names.fault_summary(*fault), target = optional(*target, |target| format!(" [{}]", ctx.names.process(target))))
+            Back "the fault ends ({fault})" (fault = ctx.names.fault_parts(*fault, *target).action)
         /// A random fault left its target's disk intact because the disk held the last in-sync
         /// replica of a partition.
         [602] FaultSpared { fault: FaultIndex, target: ProcessId }
             Back "the disk of {target} is kept because it holds the last in-sync replica ({fault})"
         /// The target of a random fault matched no process.
         [603] FaultMissed { fault: FaultIndex }
-            Change "fault matches no process: {fault}"
+            Change "a fault is skipped, because it has no eligible target"
         /// A one-way network link failed. All messages from `from` to `to` are lost until the link
         /// is restored.
         [604] LinkCut { fault: FaultIndex, from: ProcessId, to: ProcessId }
@@ -35,9 +35,9 @@ facts! {
         [605] LinkHealed { fault: FaultIndex, from: ProcessId, to: ProcessId }
             Back "the link from {from} to {to} is restored"
             key_event(false)
-        /// The simulator generated a random fault. `text` describes the fault in scenario notation.
-        [606] FaultDrawn { fault: FaultIndex, text: Arc<String> }
-            Fault "random fault: {text}"
+        /// The simulator generated a random fault.
+        [606] FaultDrawn { fault: FaultIndex, description: Arc<FaultDescription> }
+            Fault "random fault: {fault}" (fault = ctx.names.fault_parts(*fault, None).clause())
     }
 }
 
@@ -53,4 +53,5 @@ impl FaultIndex {
 
 newtypes!(FaultIndex);
 
-named_display!(FaultIndex: |value, names| names.fault(*value));
+named_display!(FaultIndex: |value, names| names.fault_summary(*value));
+named_display!(FaultDescription: |value, _names| value);

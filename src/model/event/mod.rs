@@ -16,7 +16,7 @@ mod client;
 mod controller;
 mod facts;
 mod fault;
-pub(crate) mod fault_notation;
+pub(crate) mod fault_description;
 mod group;
 pub(crate) mod group_key;
 #[doc(hidden)]
@@ -49,6 +49,10 @@ pub use client::{
 };
 pub use controller::{ConfigFacts, ControllerFact, PartitionFacts, TopicFacts};
 pub use fault::{FaultFact, FaultIndex};
+pub use fault_description::{
+    FaultAction, FaultDescription, FaultSentence, FaultStart, MessageSpec, NamedTarget,
+    RandomOrigin,
+};
 pub(crate) use group::java_hash;
 pub use group::{
     AssignmentFacts, GroupFact, GroupId, GroupKind, GroupState, InstanceId, LeaveReason,

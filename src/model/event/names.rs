@@ -5,10 +5,12 @@
 
 use crate::sorted::SortedMap;
 use std::borrow::Cow;
+use std::sync::Arc;
 
-use super::fault_notation::FaultNotation;
 use super::keys::{KeyEncoding, one_line};
-use super::{ControllerFact, Event, Fact, FaultFact, FaultIndex, WorldFact};
+use super::{
+    ControllerFact, Event, Fact, FaultDescription, FaultFact, FaultIndex, FaultSentence, WorldFact,
+};
 use crate::ids::{BrokerSet, Offset, ProcessId, TopicId, TopicPartition};
 
 /// The display names of a run's processes, topics and faults.
@@ -16,7 +18,7 @@ use crate::ids::{BrokerSet, Offset, ProcessId, TopicId, TopicPartition};
 pub struct Names {
     processes: SortedMap<ProcessId, String>,
     topics: SortedMap<TopicId, String>,
-    faults: SortedMap<FaultIndex, String>,
+    faults: SortedMap<FaultIndex, Arc<FaultDescription>>,
 }
 
 impl Names {
@@ -40,8 +42,8 @@ impl Names {
             Fact::Controller(ControllerFact::TopicCreated { topic }) => {
                 self.topics.insert(topic.id, topic.name.clone());
             }
-            Fact::Fault(FaultFact::FaultDrawn { fault, text }) => {
-                self.faults.insert(*fault, text.to_string());
+            Fact::Fault(FaultFact::FaultDrawn { fault, description }) => {
+                self.faults.insert(*fault, Arc::clone(description));
             }
             _ => {}
         }
@@ -53,8 +55,8 @@ impl Names {
     }
 
     /// Names a fault that was added after the start of the run.
-    pub fn set_fault(&mut self, fault: FaultIndex, text: String) {
-        self.faults.insert(fault, text);
+    pub fn set_fault(&mut self, fault: FaultIndex, description: Arc<FaultDescription>) {
+        self.faults.insert(fault, description);
     }
 
     /// Returns a process's name, such as `b1`, `k1` or the name configured for a client.
@@ -116,20 +118,25 @@ impl Names {
         KeyEncoding::for_partition(&self.partition(partition))
     }
 
-    /// Returns the text of a scenario fault or a generated random fault, escaped so that it is one
-    /// line.
+    /// Returns the description of a scenario fault or a generated random fault.
     #[must_use]
-    pub fn fault(&self, fault: FaultIndex) -> Cow<'_, str> {
-        self.faults.get(&fault).map_or_else(|| Cow::Owned(format!("fault {}", fault.0)), one_line)
+    pub fn fault(&self, fault: FaultIndex) -> Arc<FaultDescription> {
+        self.faults.get(&fault).cloned().unwrap_or_default()
     }
 
-    /// Returns the text of a fault without its start time and duration, such as `cut b1 | b2`.
+    /// Describes what a fault does, on one line. `target` is the process that the fault selected.
+    #[must_use]
+    pub fn fault_parts(&self, fault: FaultIndex, target: Option<ProcessId>) -> FaultSentence {
+        let target = target.map(|target| self.process(target));
+        let mut parts = self.fault(fault).parts(target.as_deref());
+        parts.action = one_line(&parts.action).into_owned();
+        parts
+    }
+
+    /// Describes a fault without its start and its duration, as in `b1 is partitioned from b2`.
     #[must_use]
     pub fn fault_summary(&self, fault: FaultIndex) -> String {
-        match self.faults.get(&fault) {
-            Some(notation) => one_line(FaultNotation::decode(notation).action).into_owned(),
-            None => self.fault(fault).into_owned(),
-        }
+        self.fault_parts(fault, None).action
     }
 
     /// Returns every named process, ordered by ID.

@@ -39,7 +39,7 @@ facts! {
         /// A message was lost. `sent` is the step at which the message was sent.
         [104] MessageDropped { sent: Step, to: ProcessId, why: DropReason, fault: Option<FaultIndex> }
             Lost "fails to deliver {name} to {to}{details}: {why}{fault}"
-            (name = name_at(*sent, ctx), details = details_at(*sent, ctx), fault = optional(*fault, |fault| format!(" ({})", ctx.names.fault(fault))))
+            (name = name_at(*sent, ctx), details = details_at(*sent, ctx), fault = optional(*fault, |fault| format!(" ({})", ctx.names.fault_summary(fault))))
             key_event(*why == DropReason::Disconnected)
         /// A request was duplicated and will be delivered a second time on another connection.
         /// `sent` is the step at which the request was sent.
@@ -56,7 +56,7 @@ facts! {
         /// message until it arrives or the connection is abandoned.
         [107] MessageHeld { sent: Step, to: ProcessId, why: DropReason, fault: Option<FaultIndex> }
             Lost "cannot deliver {name} to {to}{details} yet: {why}{fault}"
-            (name = name_at(*sent, ctx), details = details_at(*sent, ctx), fault = optional(*fault, |fault| format!(" ({})", ctx.names.fault(fault))))
+            (name = name_at(*sent, ctx), details = details_at(*sent, ctx), fault = optional(*fault, |fault| format!(" ({})", ctx.names.fault_summary(fault))))
             key_event(false)
         /// An injected fault made a server reject a request with the error `code` instead of
         /// processing the request.

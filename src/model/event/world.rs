@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::canonical::{record_fields, tagged_enum};
 use super::facts::facts;
 use super::text::counted;
-use super::{EventText, Symbol};
+use super::{EventText, FaultDescription, Symbol};
 use crate::files::FilePath;
 use crate::ids::{Incarnation, ProcessId};
 use crate::time::Duration;
@@ -184,7 +184,7 @@ pub struct RunFacts {
     pub version: String,
     /// The scenario's name.
     pub scenario: String,
-    /// The scenario's text, with the command-line settings applied.
+    /// The scenario's text, without its comments and without `settings`.
     pub text: String,
     pub seed: u64,
     /// The command-line settings, as key-value pairs.
@@ -193,8 +193,8 @@ pub struct RunFacts {
     pub pins: Vec<String>,
     /// Every process and its name.
     pub processes: Vec<(ProcessId, String)>,
-    /// The scenario's faults, with one line of text for each fault.
-    pub faults: Vec<String>,
+    /// The scenario's faults.
+    pub faults: Vec<Arc<FaultDescription>>,
 }
 
 record_fields!(RunFacts {

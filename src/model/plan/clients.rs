@@ -22,7 +22,7 @@ pub struct ClientPlan {
     pub admin_commands: Vec<(Instant, Command)>,
     /// The admin commands that scripted faults send.
     pub fault_commands: SortedMap<FaultIndex, Command>,
-    pub notation: Option<Arc<dyn CommandNotation>>,
+    pub command_reader: Option<Arc<dyn CommandReader>>,
     /// The number of faults that the scenario lists. A search numbers its own faults after these.
     pub scripted_faults: usize,
     /// The partitioner of each built-in producer that places all of its records by their keys.
@@ -107,14 +107,14 @@ impl ReaderPlan {
     }
 }
 
-/// Reads the scenario notation in which a trace stores a random fault.
-pub trait CommandNotation: Debug + Send + Sync + RefUnwindSafe {
-    /// Returns `None` if the fault is not an admin command.
-    fn parse(&self, notation: &str) -> Option<Command>;
+/// Reads the admin command of a random fault, which depends on the cluster.
+pub trait CommandReader: Debug + Send + Sync + RefUnwindSafe {
+    /// Returns `None` if the command is invalid.
+    fn parse(&self, command: &str) -> Option<Command>;
 }
 
-impl PartialEq for dyn CommandNotation {
-    /// Returns `true`, because all scenarios use the same notation.
+impl PartialEq for dyn CommandReader {
+    /// Returns `true`, because all scenarios use the same syntax.
     fn eq(&self, _: &Self) -> bool {
         true
     }

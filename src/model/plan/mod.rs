@@ -10,7 +10,7 @@ mod settings;
 mod tolerances;
 mod topic_access;
 
-pub use clients::{ClientPlan, CommandNotation, ReaderPlan, TopicFilter};
+pub use clients::{ClientPlan, CommandReader, ReaderPlan, TopicFilter};
 pub use guarantees::{ClientStart, Guarantees, ProcessingGuarantees};
 pub use recovery::{
     ConsumerPlan, EvidenceWait, HARMLESS_DELAY_DIVISOR, OUTAGE_FAULT, PROBE_KEY, ProducerPlan,

@@ -1,7 +1,11 @@
 //! The builders for the producers and consumers of a [`ScenarioBuilder`](crate::ScenarioBuilder).
 
-use crate::builder::table_builders::TableKeys;
-use crate::value::Document;
+use super::draft::Draft;
+use crate::file::{
+    ConsumerEntry, LoadTable, ProcessingTable, ProducerEntry, RecordRate, Scalar, SendEntry, Time,
+    Word, WritesTable,
+};
+use tribunal_kafka::client::application::CommitMode;
 use tribunal_model::config::{GroupProtocol, IsolationLevel};
 use tribunal_model::event::Acks;
 use tribunal_model::time::Duration;
@@ -9,12 +13,17 @@ use tribunal_model::time::Duration;
 /// Configures a producer in a [`ScenarioBuilder`](crate::ScenarioBuilder).
 #[derive(Clone, Debug)]
 #[must_use]
-pub struct ProducerBuilder(pub(crate) TableKeys);
+pub struct ProducerBuilder(pub(crate) Draft<ProducerEntry>);
 
 impl ProducerBuilder {
     /// Sets a Kafka producer configuration key, such as `acks`.
+    #[allow(
+        clippy::needless_pass_by_value,
+        reason = "callers should be able to write `2` instead of `&2`"
+    )]
     pub fn config(self, key: &str, value: impl ToString) -> Self {
-        Self(self.0.config(key, value))
+        let value = Scalar::new(&value);
+        Self(self.0.with(|producer| drop(producer.config.insert(key.to_owned(), value))))
     }
 
     /// Sets `acks`.
@@ -60,47 +69,51 @@ impl ProducerBuilder {
     /// Sends the records in transactions with this `transactional.id`, and commits a transaction
     /// after each `interval`.
     pub fn transactions(self, id: &str, interval: impl Into<Duration>) -> Self {
-        Self(self.0.config("transactional.id", id).set_nested(
-            "transactions",
-            "every",
-            interval.into(),
-        ))
+        let every = Some(Time(interval.into()));
+        Self(self.0.with(|producer| producer.transactions.get_or_insert_default().every = every))
+            .config("transactional.id", id)
     }
 
     /// Aborts every `nth` transaction instead of committing it.
     pub fn abort_every(self, nth: u32) -> Self {
-        Self(self.0.set_nested("transactions", "abort-every", nth))
+        Self(self.0.with(|producer| {
+            producer.transactions.get_or_insert_default().abort_every = Some(nth);
+        }))
     }
 
     /// Sends one record at the time `at`, measured from the start of the run.
     pub fn send(self, at: impl Into<Duration>, key: &str, value: &str) -> Self {
-        let record = Document::from_entry("at", at.into()).with("key", key).with("value", value);
-        Self(self.0.set("send", vec![record]))
+        let (key, value) = (Some(key.to_owned()), Some(value.to_owned()));
+        let record = SendEntry { at: Time(at.into()), key, value, ..SendEntry::default() };
+        Self(self.0.with(|producer| producer.send.push(record)))
     }
 
     /// Sends generated records throughout the run, at an average of `rate` per second. The records
     /// have 16 distinct keys and unique values.
     pub fn records_per_second(self, rate: u32) -> Self {
-        Self(self.0.set_nested("load", "rate", i64::from(rate)))
+        self.load(|load| load.rate = RecordRate::per_second(rate))
     }
 
     /// Sets the number of distinct keys of the generated records. With 0, the records have no key.
     pub fn keys(self, count: u32) -> Self {
-        Self(self.0.set_nested("load", "keys", count))
+        self.load(|load| load.keys = Some(count))
     }
 
     /// Sends generated records only during this period, measured from the start of the run.
     pub fn during(self, period: std::ops::Range<impl Into<Duration>>) -> Self {
-        Self(self.0.set_nested("load", "from", period.start.into()).set_nested(
-            "load",
-            "until",
-            period.end.into(),
-        ))
+        self.load(|load| {
+            load.from = Some(Time(period.start.into()));
+            load.until = Some(Time(period.end.into()));
+        })
     }
 
     /// Adds other `[[producers]]` keys in TOML, such as `load = { until = "2s", keys = 4 }`.
     pub fn toml(self, text: &str) -> Self {
-        Self(self.0.toml("ProducerBuilder::toml", text))
+        Self(self.0.toml(Some("producers"), "ProducerBuilder::toml", text))
+    }
+
+    fn load(self, edit: impl FnOnce(&mut LoadTable)) -> Self {
+        Self(self.0.with(|producer| edit(producer.load.get_or_insert_default())))
     }
 }
 
@@ -126,22 +139,24 @@ pub enum Commit {
 /// Configures a consumer in a [`ScenarioBuilder`](crate::ScenarioBuilder).
 #[derive(Clone, Debug)]
 #[must_use]
-pub struct ConsumerBuilder(pub(crate) TableKeys);
+pub struct ConsumerBuilder(pub(crate) Draft<ConsumerEntry>);
 
 impl ConsumerBuilder {
     /// Sets the consumer group (`group.id`).
     pub fn group(self, id: &str) -> Self {
-        Self(self.0.set("group", id))
+        Self(self.0.with(|consumer| consumer.group = Some(id.to_owned())))
     }
 
     /// Subscribes to topics as a member of the consumer group.
     pub fn subscribe(self, topics: impl IntoIterator<Item = impl Into<String>>) -> Self {
-        Self(self.0.list("topics", topics))
+        let topics = topics.into_iter().map(Into::into);
+        Self(self.0.with(|consumer| consumer.topics.get_or_insert_default().extend(topics)))
     }
 
     /// Manually assigns partitions, such as `orders-0`, without joining a consumer group.
     pub fn assign(self, partitions: impl IntoIterator<Item = impl Into<String>>) -> Self {
-        Self(self.0.list("assign", partitions))
+        let partitions = partitions.into_iter().map(Into::into);
+        Self(self.0.with(|consumer| consumer.assign.get_or_insert_default().extend(partitions)))
     }
 
     /// Sets `auto.offset.reset` to `earliest`, so that a group without a committed offset reads all
@@ -177,31 +192,31 @@ impl ConsumerBuilder {
 
     /// Starts the consumer at `time`, measured from the start of the run.
     pub fn start_at(self, time: impl Into<Duration>) -> Self {
-        Self(self.0.set("start", time.into()))
+        Self(self.0.with(|consumer| consumer.start = Some(Time(time.into()))))
     }
 
     /// Sets the time that the application needs for each record.
     pub fn processing_time(self, time: impl Into<Duration>) -> Self {
-        Self(self.0.set_nested("processing", "per-record", time.into()))
+        self.processing(|processing| processing.per_record = Some(Time(time.into())))
     }
 
     /// Sets whether a worker thread processes the records while the consumer keeps polling.
     pub fn worker_thread(self, is_used: bool) -> Self {
-        Self(self.0.set_nested("processing", "hands-over", is_used))
+        self.processing(|processing| processing.hands_over = Some(is_used))
     }
 
     /// Sets when the consumer commits its offsets.
     pub fn commit(self, commit: Commit) -> Self {
         let mode = match commit {
-            Commit::Auto => "auto",
-            Commit::BeforeProcessing => "before",
-            Commit::AfterProcessing => "after",
-            Commit::AfterProcessingAsync => "after-async",
-            Commit::AfterEachRecord => "each",
-            Commit::InTransaction => "transaction",
-            Commit::Never => "never",
+            Commit::Auto => CommitMode::Auto,
+            Commit::BeforeProcessing => CommitMode::BeforeProcessing,
+            Commit::AfterProcessing => CommitMode::AfterProcessing,
+            Commit::AfterProcessingAsync => CommitMode::AfterProcessingAsync,
+            Commit::AfterEachRecord => CommitMode::EachRecord,
+            Commit::InTransaction => CommitMode::Transaction,
+            Commit::Never => CommitMode::Never,
         };
-        Self(self.0.set_nested("processing", "commit", mode))
+        self.processing(|processing| processing.commit = Some(Word(mode)))
     }
 
     /// Sends one record to `topic` for each processed record. `define` sets the configuration of
@@ -211,17 +226,36 @@ impl ConsumerBuilder {
         topic: &str,
         define: impl FnOnce(ProducerBuilder) -> ProducerBuilder,
     ) -> Self {
-        let producer = define(ProducerBuilder(TableKeys::default().set("topic", topic)));
-        Self(self.0.set_table("processing", "writes", producer.0))
+        let mut producer = define(ProducerBuilder(Draft::default())).0;
+        let config = std::mem::take(&mut producer.value.config);
+        if producer.value != ProducerEntry::default() {
+            let message =
+                "the producer of an application accepts only configuration keys".to_owned();
+            producer = producer
+                .fail(crate::ScenarioError::without_text("ConsumerBuilder::writes_to", message));
+        }
+        let writes = Some(WritesTable { topic: topic.to_owned(), above: None, config });
+        Self(self.0.add(producer, |consumer, _| {
+            consumer.processing.get_or_insert_default().writes = writes;
+        }))
     }
 
     /// Sets a Kafka consumer configuration key, such as `auto.offset.reset`.
+    #[allow(
+        clippy::needless_pass_by_value,
+        reason = "callers should be able to write `2` instead of `&2`"
+    )]
     pub fn config(self, key: &str, value: impl ToString) -> Self {
-        Self(self.0.config(key, value))
+        let value = Scalar::new(&value);
+        Self(self.0.with(|consumer| drop(consumer.config.insert(key.to_owned(), value))))
     }
 
     /// Adds other `[[consumers]]` keys in TOML, such as `processing = { commit = "after" }`.
     pub fn toml(self, text: &str) -> Self {
-        Self(self.0.toml("ConsumerBuilder::toml", text))
+        Self(self.0.toml(Some("consumers"), "ConsumerBuilder::toml", text))
+    }
+
+    fn processing(self, edit: impl FnOnce(&mut ProcessingTable)) -> Self {
+        Self(self.0.with(|consumer| edit(consumer.processing.get_or_insert_default())))
     }
 }

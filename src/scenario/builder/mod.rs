@@ -1,7 +1,8 @@
 //! Builders for defining scenarios in code.
 
 pub(super) mod client_builders;
+mod draft;
 pub(super) mod fault_builder;
 pub(super) mod scenario_builder;
-pub(super) mod table_builders;
 pub mod target;
+pub(super) mod topic_builder;

@@ -1,18 +1,19 @@
 //! Builds scenarios in code, starting from [`Scenario::builder`].
 //!
-//! Invariant: a builder only collects the keys of a scenario, which the scenario reader then
-//! validates. A scenario built in code therefore has the same defaults, limits and error messages
+//! Invariant: a builder only fills in a [`ScenarioFile`], which is then resolved like any
+//! other. A scenario built in code therefore has the same defaults, limits and error messages
 //! as a scenario file, and its text can also be run from the command line.
 
 use crate::builder::client_builders::{ConsumerBuilder, ProducerBuilder};
+use crate::builder::draft::Draft;
 use crate::builder::fault_builder::FaultBuilder;
-use crate::builder::table_builders::{TableKeys, TopicBuilder};
+use crate::builder::topic_builder::TopicBuilder;
 use crate::error::ScenarioError;
-use crate::format::tables::SCENARIO;
+use crate::file::{
+    ConsumerEntry, ExpectTable, ProducerEntry, Scalar, ScenarioFile, ServiceEntry, Time,
+    TopicEntry, Word,
+};
 use crate::model::types::Scenario;
-use crate::parser::units::format_time;
-use crate::value::Document;
-use tribunal_model::sorted::StableSort;
 use tribunal_model::time::Duration;
 
 /// Builds a [`Scenario`], which consists of a cluster, its clients and its faults. A scenario file
@@ -44,46 +45,42 @@ use tribunal_model::time::Duration;
 /// ```
 #[derive(Clone, Debug)]
 #[must_use]
-pub struct ScenarioBuilder {
-    name: String,
-    keys: TableKeys,
-}
+pub struct ScenarioBuilder(Draft<ScenarioFile>);
 
 impl Scenario {
     /// Returns a builder for a scenario. The name may contain lowercase letters, digits and `-`.
     pub fn builder(name: &str) -> ScenarioBuilder {
-        let keys = TableKeys::default().set("name", name);
-        let builder = ScenarioBuilder { name: name.to_owned(), keys };
-        builder.duration(Duration::from_secs(10)).brokers(3)
+        let file = ScenarioFile { name: name.to_owned(), ..ScenarioFile::default() };
+        ScenarioBuilder(Draft::new(file)).duration(Duration::from_secs(10)).brokers(3)
     }
 }
 
 impl ScenarioBuilder {
-    /// Selects the defaults of an earlier edition, 1 or 2. Edition 3 has no effect.
+    /// Selects the defaults of an earlier edition, from 1 to 3.
     pub fn edition(self, edition: u32) -> Self {
-        self.with(|keys| keys.set("edition", i64::from(edition)))
+        Self(self.0.with(|file| file.edition = Some(edition)))
     }
 
     /// Sets the simulated duration of a run. The default is 10 s.
     pub fn duration(self, duration: impl Into<Duration>) -> Self {
-        self.with(|keys| keys.set("duration", format_time(duration.into())))
+        Self(self.0.with(|file| file.duration = Time(duration.into())))
     }
 
     /// Sets the number of brokers, which are named `b1`, `b2` and so on. The default is 3.
     pub fn brokers(self, count: u16) -> Self {
-        self.with(|keys| keys.set_nested("cluster", "brokers", i64::from(count)))
+        Self(self.0.with(|file| file.cluster.brokers = count))
     }
 
     /// Sets the number of voters in the metadata quorum, which are named `k1`, `k2` and so on. The
     /// default is 1.
     pub fn controllers(self, count: u16) -> Self {
-        self.with(|keys| keys.set_nested("cluster", "controllers", i64::from(count)))
+        Self(self.0.with(|file| file.cluster.controllers = Some(count)))
     }
 
     /// Sets the Kafka release whose behavior and defaults the cluster follows, such as `3.6`. The
     /// default is the latest release.
     pub fn kafka(self, release: &str) -> Self {
-        self.with(|keys| keys.set_nested("cluster", "kafka", release))
+        self.toml(&format!("cluster.kafka = {}", toml_edit::Value::from(release)))
     }
 
     /// Sets a Kafka configuration key on all servers, such as `replica.lag.time.max.ms`.
@@ -92,9 +89,8 @@ impl ScenarioBuilder {
         reason = "callers should be able to write `2` instead of `&2`"
     )]
     pub fn server_config(self, key: &str, value: impl ToString) -> Self {
-        self.with(|keys| {
-            keys.set_nested("cluster", "config", Document::from_entry(key, value.to_string()))
-        })
+        let value = Scalar::new(&value);
+        Self(self.0.with(|file| drop(file.cluster.config.insert(key.to_owned(), value))))
     }
 
     /// Sets the default `min.insync.replicas`, which also protects the committed offsets of groups.
@@ -113,8 +109,9 @@ impl ScenarioBuilder {
 
     /// Adds a topic that is created at the start of the run.
     pub fn topic(self, name: &str, define: impl FnOnce(TopicBuilder) -> TopicBuilder) -> Self {
-        let topic = define(TopicBuilder(TableKeys::default().set("name", name)));
-        self.with(|keys| keys.push("topics", topic.0))
+        let entry = TopicEntry { name: name.to_owned(), ..TopicEntry::default() };
+        let topic = define(TopicBuilder(Draft::new(entry)));
+        Self(self.0.add(topic.0, |file, entry| file.topics.push(entry)))
     }
 
     /// Adds a producer that writes to a topic or to a single partition, such as `orders-0`.
@@ -124,9 +121,13 @@ impl ScenarioBuilder {
         topic: &str,
         define: impl FnOnce(ProducerBuilder) -> ProducerBuilder,
     ) -> Self {
-        let producer =
-            define(ProducerBuilder(TableKeys::default().set("id", id).set("topic", topic)));
-        self.with(|keys| keys.push("producers", producer.0))
+        let entry = ProducerEntry {
+            id: id.to_owned(),
+            topic: topic.to_owned(),
+            ..ProducerEntry::default()
+        };
+        let producer = define(ProducerBuilder(Draft::new(entry)));
+        Self(self.0.add(producer.0, |file, entry| file.producers.push(entry)))
     }
 
     pub fn consumer(
@@ -134,75 +135,68 @@ impl ScenarioBuilder {
         id: &str,
         define: impl FnOnce(ConsumerBuilder) -> ConsumerBuilder,
     ) -> Self {
-        let consumer = define(ConsumerBuilder(TableKeys::default().set("id", id)));
-        self.with(|keys| keys.push("consumers", consumer.0))
+        let entry = ConsumerEntry { id: id.to_owned(), ..ConsumerEntry::default() };
+        let consumer = define(ConsumerBuilder(Draft::new(entry)));
+        Self(self.0.add(consumer.0, |file, entry| file.consumers.push(entry)))
     }
 
     /// Adds a service, which is a Rust program that a test runs in the simulation. Faults refer to
     /// the service by `id`. See the book's chapter on testing services.
     pub fn service(self, id: &str) -> Self {
-        self.with(|keys| keys.push("services", TableKeys::default().set("id", id)))
+        Self(self.0.with(|file| {
+            file.services.push(ServiceEntry { id: id.to_owned(), ..ServiceEntry::default() });
+        }))
     }
 
     pub fn fault(self, define: impl FnOnce(FaultBuilder) -> FaultBuilder) -> Self {
-        let fault = define(FaultBuilder(TableKeys::default()));
-        self.with(|keys| keys.push("faults", fault.0))
+        let fault = define(FaultBuilder(Draft::default()));
+        Self(self.0.add(fault.0, |file, entry| file.faults.push(entry)))
     }
 
     /// Requires a check such as `any-ack-durable` to pass, even if the settings do not provide that
     /// guarantee.
     pub fn must_hold(self, check: &str) -> Self {
-        self.with(|keys| keys.set_nested("expect", "holds", vec![check]))
+        self.expect(|expect| expect.holds.push(check.to_owned()))
     }
 
     /// Accepts a harm that would otherwise fail the run, such as skipped records. If no test can allow
     /// the harm, [`build`](Self::build) returns an error.
     pub fn allow(self, harm: tribunal_model::expect::Harm) -> Self {
         let name = harm.allow_name().unwrap_or(harm.name());
-        self.with(|keys| keys.set_nested("expect", "allow", vec![name]))
+        match Word::parse(name) {
+            Some(word) => self.expect(|expect| expect.allow.push(word)),
+            None => Self(self.0.fail(ScenarioError::without_text(
+                "ScenarioBuilder::allow",
+                format!("`allow` cannot be \"{name}\""),
+            ))),
+        }
     }
 
     /// Accepts violations of a built-in check, such as `processed-at-least-once`.
     pub fn may_violate(self, check: &str) -> Self {
-        self.with(|keys| keys.set_nested("expect", "may-violate", vec![check]))
+        self.expect(|expect| expect.may_violate.push(check.to_owned()))
     }
 
     /// Adds any other scenario keys, written in TOML. When a key is already set, the builder merges
     /// tables, extends lists and replaces any other value.
     pub fn toml(self, text: &str) -> Self {
-        self.with(|keys| keys.toml("ScenarioBuilder::toml", text))
+        Self(self.0.toml(None, "ScenarioBuilder::toml", text))
     }
 
     /// Builds the scenario, or returns the first validation error, which quotes the offending key.
     pub fn build(self) -> Result<Scenario, ScenarioError> {
-        let document = self.keys.into_document()?;
-        let file = format!("{}.toml", self.name);
-        Document::parse(&text(&document), &file)
-            .map_err(ScenarioError::in_generated_text)?
-            .read_generated(&file)
+        let value = self.value()?;
+        Scenario::from_value(&value, &format!("{}.toml", value.name))
     }
 
-    fn with(self, change: impl FnOnce(TableKeys) -> TableKeys) -> Self {
-        Self { keys: change(self.keys), ..self }
+    /// Returns the keys without resolving them. [`ScenarioFile::to_toml`] writes them as a file.
+    pub fn value(self) -> Result<ScenarioFile, ScenarioError> {
+        self.0.error.map_or(Ok(self.0.value), Err)
     }
-}
 
-/// Serializes a scenario, with its keys in the order in which the format lists them.
-fn text(document: &Document) -> String {
-    let index_of = |key: &str| SCENARIO.keys.iter().position(|candidate| candidate.name == key);
-    let serialize = |(key, value)| (index_of(key), Document::from_entry(key, value).sorted_text());
-    let mut parts: Vec<(Option<usize>, String)> = document.entries().map(serialize).collect();
-    // Plain values must precede tables, because a value that follows a table header belongs to that
-    // table.
-    parts.stable_sort_by_key(|(index, text)| (text.starts_with('['), *index));
-    let mut text = String::new();
-    for (_, part) in parts {
-        if part.starts_with('[') {
-            text.push('\n');
-        }
-        text.push_str(&part);
+    fn expect(self, edit: impl FnOnce(&mut ExpectTable)) -> Self {
+        Self(self.0.with(|file| edit(file.expect.get_or_insert_default())))
     }
-    text
 }
 
 #[cfg(test)]
@@ -302,7 +296,7 @@ mod tests {
             small_scenario().topic("payments", |topic| topic.config("min.insync.replica", 2)),
         );
         assert!(
-            typo.starts_with("\"min.insync.replica\" = \"2\": ")
+            typo.starts_with("config = { \"min.insync.replica\" = 2 }: ")
                 && typo.contains("did you mean `min.insync.replicas`?"),
             "{typo}"
         );

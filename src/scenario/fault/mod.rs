@@ -1,22 +1,24 @@
-//! The fault, which the parser and the generators create and the simulator runs.
+//! The fault, which the resolver and the generators create and the simulator runs.
 //!
-//! A [`Fault`] applies an [`Effect`] to its targets for some time. Everything that depends on the
-//! kind of fault is declared in `src/trace/fault_declarations.rs`, and `effect` expands those
-//! declarations. `values` reads and writes the fields of an effect. A fault leaves the program as
-//! scenario keys (`keys`) or as the notation in a trace (`notation`).
+//! A [`Fault`] applies an [`Effect`] to its targets for some time. `kinds` says which targets each kind
+//! of fault takes and how it ends. `describe` names a fault's processes for the trace, and `entry`
+//! turns that description into the keys of a `[[faults]]` table.
 //!
 //! Tests: `tests/runs/faults/declarations.rs`.
 
-pub(crate) mod effect;
-pub(crate) mod keys;
-pub(crate) mod notation;
-mod values;
+pub(crate) mod admin_commands;
+mod describe;
+mod effect;
+mod entry;
+pub mod kinds;
 
-pub use self::effect::Effect;
-pub use self::values::{ClockOffset, Rate, Size, User};
-use crate::fault_kinds::{AllowedTargets, Ending, TargetSyntax};
+pub use self::effect::{ClockOffset, Effect, Rate, Size, User};
+
+use std::sync::Arc;
+
+use crate::fault::kinds::{AllowedTargets, Ending, Sides};
 use crate::model::faults::{Role, When};
-use tribunal_model::event::{CrashKind, DiskFault};
+use tribunal_model::event::{CrashKind, DiskFault, FaultDescription};
 use tribunal_model::ids::ProcessId;
 use tribunal_model::time::{Duration, Instant};
 
@@ -31,18 +33,17 @@ pub struct Fault {
     pub action: Action,
     /// The duration of the fault, or `None` if the fault never ends or is instantaneous.
     pub lasts: Option<Duration>,
-    /// The notation of the fault, such as `1.284s crash leader(orders-0), restart after 1200ms`. It
-    /// identifies the fault in a trace, and is therefore part of the trace hash.
-    pub text: String,
+    /// The fault as the trace and messages show it.
+    pub description: Arc<FaultDescription>,
     /// The line of the fault in the scenario file, or 0 for a generated fault.
     pub line: u32,
 }
 
 impl Fault {
-    /// Creates a fault for a run in progress. A trace has no notation for such a fault.
+    /// Creates a fault for a run in progress. A trace does not describe such a fault.
     #[must_use]
     pub fn new(at: Instant, action: Action, lasts: Option<Duration>) -> Self {
-        Self { when: When::At(at), action, lasts, text: String::new(), line: 0 }
+        Self { when: When::At(at), action, lasts, description: Arc::default(), line: 0 }
     }
 }
 
@@ -112,7 +113,7 @@ impl Effect {
     #[must_use]
     pub fn needs_targets(&self) -> bool {
         let kind = self.kind();
-        kind.targets != TargetSyntax::None || kind.allowed == AllowedTargets::Server
+        kind.sides != Sides::None || kind.allowed == AllowedTargets::Server
     }
 
     #[must_use]

@@ -1,52 +1,69 @@
 //! Writes out the defaults of earlier editions.
 
+use toml_edit::{Array, Value};
+
 use super::LAST_EDITION;
-use crate::value::{Literal, Table};
+use crate::file::COUNT_MAX;
+use crate::text::{Tree, set_path, table_mut, tables_mut};
 
 /// The keys that give a topic its size. Both were 1 by default, whatever the brokers' settings.
 const SIZE_KEYS: [&str; 2] = ["partitions", "replication-factor"];
 
-pub(super) fn write_out(root: &mut Table, edition: i64) {
-    root.tables_mut("topics").for_each(write_topic_size);
+pub(super) fn write_out(root: &mut Tree, edition: i64) {
+    tables_mut(root, "topics").for_each(write_topic_size);
     for (list, key) in [("admin", "do"), ("faults", "admin")] {
-        root.tables_mut(list)
+        tables_mut(root, list)
             .filter_map(|table| table.get_mut(key))
             .for_each(write_created_topic_size);
     }
     if edition < LAST_EDITION {
-        set_default(root, "profile", "fast");
-        set_default(root, "skip-idle", false);
+        root.get_or_insert("profile", "fast");
+        root.get_or_insert("skip-idle", false);
     }
     if edition == 1 {
-        root.tables_mut("producers").for_each(disable_idempotence);
-        root.tables_mut("consumers")
-            .filter_map(|consumer| consumer.table_mut("processing"))
+        tables_mut(root, "producers").for_each(disable_idempotence);
+        tables_mut(root, "consumers")
+            .filter_map(|consumer| table_mut(consumer, "processing"))
             .filter(|processing| {
-                processing.get("commit").and_then(Literal::as_str) != Some("transaction")
+                processing.get("commit").and_then(Value::as_str) != Some("transaction")
             })
-            .filter_map(|processing| processing.table_mut("writes"))
+            .filter_map(|processing| table_mut(processing, "writes"))
             .for_each(disable_idempotence);
     }
 }
 
-/// Editions 1 and 2 accepted settings that Kafka rejects.
-pub(super) fn accept_invalid_settings(root: &mut Table) {
-    set_default(root, "invalid-settings", "warn");
-}
-
-fn set_default(table: &mut Table, key: &str, value: impl Into<Literal>) {
-    if !table.contains_key(key) {
-        table.set_path(&[key], &(0..0), &value.into());
+/// In every edition, `racks` did not apply to the controllers, and the instances of an application
+/// shared their transactional ID.
+pub(super) fn write_out_placement(root: &mut Tree) {
+    if let Some(cluster) =
+        table_mut(root, "cluster").filter(|cluster| cluster.contains_key("racks"))
+    {
+        cluster.get_or_insert("controller-racks", Array::new());
+    }
+    for consumer in tables_mut(root, "consumers") {
+        let path = ["processing", "writes", "config"];
+        let config =
+            path.into_iter().try_fold(&*consumer, |it, key| it.get(key)?.as_inline_table());
+        let shared = config.and_then(|config| config.get("transactional.id")).cloned();
+        let id = consumer.get("id").and_then(Value::as_str).map(str::to_owned);
+        let count = consumer.get("count").and_then(Value::as_integer).unwrap_or(0);
+        let Some((shared, id)) = shared.zip(id) else { continue };
+        for number in 1..=count.min(COUNT_MAX.into()) {
+            let path = ["except", &format!("{id}-{number}"), "processing.writes.transactional.id"];
+            set_path(consumer, &path, shared.clone());
+        }
     }
 }
 
-fn write_topic_size(topic: &mut Table) {
+fn write_topic_size(topic: &mut Tree) {
     if !topic.contains_key("assignment") {
-        SIZE_KEYS.into_iter().for_each(|key| set_default(topic, key, 1));
+        for key in SIZE_KEYS {
+            topic.get_or_insert(key, 1);
+        }
     }
 }
 
-fn write_created_topic_size(command: &mut Literal) {
+fn write_created_topic_size(command: &mut Value) {
     let Some(mut text) = command.as_str().map(str::to_owned) else { return };
     if text.split_whitespace().next() != Some("create-topic") {
         return;
@@ -57,19 +74,15 @@ fn write_created_topic_size(command: &mut Literal) {
             text += &format!(" {key}=1");
         }
     }
-    command.set_string(&text);
+    *command = text.into();
 }
 
 /// A transactional producer was idempotent in edition 1 too.
-fn disable_idempotence(producer: &mut Table) {
-    // TOML reads an unquoted `enable.idempotence` as a table with one key.
-    let is_set = |first: &str, second: &str| {
-        producer.get("config").is_some_and(|config| {
-            let nested = config.value.get(first).and_then(|table| table.value.get(second));
-            nested.or(config.value.get(&format!("{first}.{second}"))).is_some()
-        })
-    };
-    if !is_set("enable", "idempotence") && !is_set("transactional", "id") {
-        producer.set_path(&["config", "enable.idempotence"], &(0..0), &"false".into());
+fn disable_idempotence(producer: &mut Tree) {
+    let config = producer.get("config").and_then(Value::as_inline_table);
+    if !config.is_some_and(|it| {
+        it.contains_key("enable.idempotence") || it.contains_key("transactional.id")
+    }) {
+        set_path(producer, &["config", "enable.idempotence"], "false".into());
     }
 }

@@ -7,18 +7,20 @@
 //! Tests: `tests/runs/scenarios/migration.rs`.
 
 mod defaults;
+mod dotted_keys;
 mod names;
 pub(crate) mod recorded;
 
-use std::sync::Arc;
+use toml_edit::Value;
 
-use crate::error::{ParseResult, ScenarioError};
+use crate::error::{ScenarioError, SourceText};
 use crate::model::types::Scenario;
-use crate::parser::read::{Reader, check_size, read_root};
-use crate::value::{Document, Table, as_integer};
+use crate::text::canonical::normalized;
+use crate::text::read::{first, read};
+use crate::text::{Tree, syntax, write};
 
 pub use names::current_setting_name;
-pub(crate) use names::rename_fault_keys;
+pub(crate) use names::{former_key, rename_fault_keys};
 
 /// The edition whose defaults are today's, apart from the size of a topic.
 pub(crate) const LAST_EDITION: i64 = 3;
@@ -60,56 +62,59 @@ impl Scenario {
         revision: Option<u32>,
         settings: &[(String, String)],
     ) -> Result<Self, ScenarioError> {
-        check_size(text, file_name)?;
-        let document = Arc::new(Document::parse(text, file_name)?);
-        let writer = Writer::from_revision(revision);
-        let settings = &names::current_settings(document.root(), settings);
-        Reader { writer, settings, ..Reader::new(file_name) }.read(&document)
+        let settings = match settings {
+            [] => Vec::new(),
+            _ => names::current_settings(&tree(text, file_name)?, settings),
+        };
+        read(text, file_name, Writer::from_revision(revision), &settings).map_err(first)
     }
 }
 
 /// Returns the edition whose defaults a scenario relies on, or `None` for today's defaults. An
-/// invalid edition is left for the parser to report.
-fn edition(root: &Table, writer: Writer) -> Option<i64> {
-    let stored_by = root.get("revision").and_then(as_integer);
+/// invalid edition is left for the check to report.
+fn edition(root: &Tree, writer: Writer) -> Option<i64> {
+    let stored_by = root.get("revision").and_then(Value::as_integer);
     let is_earlier = writer == Writer::Earlier
         || stored_by.is_some_and(|revision| (0..FIRST_WITHOUT_EDITIONS.into()).contains(&revision));
-    match root.get("edition").map(as_integer) {
+    match root.get("edition").map(Value::as_integer) {
         None => is_earlier.then_some(1),
         Some(Some(LAST_EDITION)) => is_earlier.then_some(LAST_EDITION),
         Some(edition) => edition.filter(|edition| (1..LAST_EDITION).contains(edition)),
     }
 }
 
-/// Returns the current form of a scenario's values, or `None` if they need no change. The values
-/// keep their locations in the original text.
-pub(crate) fn migrate(root: &Table, writer: Writer) -> Option<Table> {
-    let mut current = names::with_current_names(root);
-    if let Some(edition) = edition(root, writer) {
-        let current = current.get_or_insert_with(|| root.clone());
-        defaults::write_out(current, edition);
+fn tree(text: &str, name: &str) -> Result<Tree, ScenarioError> {
+    Ok(syntax::tree(&syntax::parse(SourceText::new(name, &normalized(text)))?))
+}
+
+/// Returns the current form of a scenario's keys, or `None` if they need no change.
+pub(crate) fn migrate(root: &Tree, writer: Writer) -> Option<Tree> {
+    let mut current = root.clone();
+    dotted_keys::join_dotted_keys(&mut current);
+    names::use_current_names(&mut current);
+    let edition = edition(root, writer);
+    if edition.is_some() || root.contains_key("edition") {
+        defaults::write_out_placement(&mut current);
+    }
+    if let Some(edition) = edition {
+        defaults::write_out(&mut current, edition);
         current.remove("revision");
         if edition < LAST_EDITION {
             current.remove("edition");
         }
     }
-    current.filter(|current| current != root)
+    (!write::is_same_table(&current, root)).then_some(current)
 }
 
-/// Reads the `current` values of a migrated document. An error points into the original text.
-pub(crate) fn read(
-    reader: Reader<'_>,
-    original: &Document,
-    mut current: Table,
-) -> ParseResult<Scenario> {
-    let was_lenient =
-        edition(original.root(), reader.writer).is_some_and(|edition| edition < LAST_EDITION);
-    let reader = Reader { writer: Writer::Unknown, ..reader };
-    let read = |values: &Table| reader.read(&Arc::new(Document::from_entries(values.iter())));
-    let mut result = read(&current);
-    if result.is_err() && was_lenient {
-        defaults::accept_invalid_settings(&mut current);
-        result = read(&current);
-    }
-    result.map_err(|error| read_root(reader, original.text(), &current).err().unwrap_or(error))
+/// Editions 1 and 2 accepted settings that Kafka rejects. Returns the text of such a scenario with
+/// the key that accepts them, or `None` for any other text.
+pub(crate) fn accepting_invalid_settings(text: &str, writer: Writer) -> Option<String> {
+    let parsed = syntax::parse(SourceText::new("", text)).ok()?;
+    let root = syntax::tree(&parsed);
+    edition(&root, writer).filter(|edition| *edition < LAST_EDITION)?;
+    let mut lenient = root.clone();
+    lenient
+        .insert("invalid-settings", "warn".into())
+        .is_none()
+        .then(|| write::patch(parsed, &root, &lenient))
 }

@@ -2,45 +2,67 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::parser::client_names::COUNT_MAX;
-use crate::value::{Literal, Table, as_integer};
+use crate::file::COUNT_MAX;
+use crate::text::{Tree, table_mut, tables_mut};
+use toml_edit::Value;
 use tribunal_model::expect::Harm;
 
 const FORMER_NAMES: &str = "former-names";
 const USER_KEYS: [(&str, &str); 2] = [("may", "acls"), ("may-not", "deny-acls")];
-/// The keys that show that a scenario needs this migration.
-const FORMER_KEYS: [&str; 6] = [FORMER_NAMES, "luck", "spare", "answer", "may", "may-not"];
+const RANDOMNESS: (&str, &str) = ("luck", "randomness");
+const PROTECT: (&str, &str) = ("spare", "protect");
+const RESPONSE: (&str, &str) = ("answer", "response");
 /// The lists whose strings can name a client.
 const LISTS_WITH_CLIENTS: [&str; 4] = ["faults", "choices", "clocks", "regions"];
 
-/// Returns a copy of a scenario with today's names, or `None` if it has no former name.
-pub(super) fn with_current_names(root: &Table) -> Option<Table> {
-    let is_former = |key: &str, value: &Literal| {
-        FORMER_KEYS.contains(&key)
-            || (key == "allow" && value.as_str().and_then(current_allowance).is_some())
-    };
-    if !root.descendants().iter().any(|(key, value)| is_former(&key.name, value)) {
-        return None;
+pub(super) fn use_current_names(root: &mut Tree) {
+    rename(root, RANDOMNESS);
+    if let Some(chaos) = table_mut(root, "chaos") {
+        rename(chaos, PROTECT);
     }
-    let mut current = root.clone();
-    current.rename("luck", "randomness");
-    if let Some(chaos) = current.table_mut("chaos") {
-        chaos.rename("spare", "protect");
+    tables_mut(root, "faults").for_each(rename_fault_keys);
+    for user in tables_mut(root, "users") {
+        USER_KEYS.into_iter().for_each(|names| rename(user, names));
     }
-    current.tables_mut("faults").for_each(rename_fault_keys);
-    for user in current.tables_mut("users") {
-        USER_KEYS.into_iter().for_each(|(former, key)| user.rename(former, key));
-    }
-    rename_allowances(&mut current);
-    current.tables_mut("rules").for_each(rename_allowances);
+    table_mut(root, "expect").into_iter().for_each(rename_allowances);
+    tables_mut(root, "rules").for_each(rename_allowances);
     let clients = ClientNames::new(root);
-    clients.replace_in(&mut current);
-    current.remove(FORMER_NAMES);
-    Some(current)
+    clients.replace_in(root);
+    root.remove(FORMER_NAMES);
 }
 
-pub(crate) fn rename_fault_keys(fault: &mut Table) {
-    fault.rename("answer", "response");
+/// Returns the name that a key can have in the file of an earlier release.
+pub(crate) fn former_key(current: &str) -> Option<&'static str> {
+    let mut renamed = [RANDOMNESS, PROTECT, RESPONSE].into_iter().chain(USER_KEYS);
+    renamed.find_map(|(former, key)| (key == current).then_some(former))
+}
+
+/// Renames a key, unless the table already has a key with the new name.
+fn rename(table: &mut Tree, (former, current): (&str, &str)) {
+    if !table.contains_key(current)
+        && let Some(value) = table.remove(former)
+    {
+        table.insert(current, value);
+    }
+}
+
+/// Replaces each string at any depth for which `change` returns a new one.
+fn change_strings(value: &mut Value, change: &dyn Fn(&str) -> Option<String>) {
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(|item| change_strings(item, change)),
+        Value::InlineTable(table) => {
+            table.iter_mut().for_each(|(_, item)| change_strings(item, change));
+        }
+        _ => {
+            if let Some(changed) = value.as_str().and_then(change) {
+                *value = changed.into();
+            }
+        }
+    }
+}
+
+pub(crate) fn rename_fault_keys(fault: &mut Tree) {
+    rename(fault, RESPONSE);
 }
 
 /// Returns the current name of a setting that a file stores. For example, `user.shop.may` is now
@@ -57,7 +79,7 @@ pub fn current_setting_name(setting: &str) -> String {
 
 /// Returns the current form of the settings that were given for the scenario `root`.
 pub(super) fn current_settings(
-    root: &Table,
+    root: &Tree,
     settings: &[(String, String)],
 ) -> Vec<(String, String)> {
     let clients = ClientNames::new(root);
@@ -69,9 +91,9 @@ fn current_allowance(name: &str) -> Option<&'static str> {
 }
 
 /// Renames the entries of `allow` in the `expect` table of a scenario or of an alternative.
-fn rename_allowances(table: &mut Table) {
-    if let Some(allow) = table.table_mut("expect").and_then(|expect| expect.get_mut("allow")) {
-        allow.change_strings(&|name| current_allowance(name).map(str::to_owned));
+fn rename_allowances(table: &mut Tree) {
+    if let Some(allow) = table.get_mut("allow") {
+        change_strings(allow, &|name| current_allowance(name).map(str::to_owned));
     }
 }
 
@@ -79,41 +101,42 @@ fn rename_allowances(table: &mut Table) {
 struct ClientNames(BTreeMap<String, String>);
 
 impl ClientNames {
-    fn new(root: &Table) -> Self {
-        let listed = root.get(FORMER_NAMES).and_then(|names| names.value.get("clients"));
-        let listed = listed.and_then(|clients| clients.value.as_table());
+    fn new(root: &Tree) -> Self {
+        let listed = root
+            .get(FORMER_NAMES)
+            .and_then(|it| it.as_inline_table()?.get("clients")?.as_inline_table());
         let counts = client_counts(root);
         let mut names = BTreeMap::new();
-        for (former, current) in listed.into_iter().flat_map(Table::iter) {
+        for (former, current) in listed.into_iter().flatten() {
             let Some((current, count)) = current.as_str().and_then(|id| counts.get_key_value(id))
             else {
                 continue;
             };
-            if counts.contains_key(&*former.name) {
+            if counts.contains_key(former) {
                 continue;
             }
-            names.insert(former.name.to_string(), (*current).to_owned());
+            names.insert(former.to_owned(), (*current).to_owned());
             // A table with `count` defines the clients `ID-1`, `ID-2` and so on.
             for number in 1..=*count {
-                names.insert(format!("{}-{number}", former.name), format!("{current}-{number}"));
+                names.insert(format!("{former}-{number}"), format!("{current}-{number}"));
             }
         }
         Self(names)
     }
 
-    fn replace_in(&self, root: &mut Table) {
-        for list in LISTS_WITH_CLIENTS {
+    fn replace_in(&self, root: &mut Tree) {
+        for list in LISTS_WITH_CLIENTS.into_iter().filter(|_| !self.0.is_empty()) {
             if let Some(entries) = root.get_mut(list) {
-                entries.change_strings(&|text| Some(self.words(text)));
+                change_strings(entries, &|text| Some(self.words(text)));
             }
         }
-        for vary in root.tables_mut("vary").filter_map(|vary| vary.get_mut("setting")) {
-            vary.change_strings(&|setting| Some(self.setting(setting)));
+        for vary in tables_mut(root, "vary").filter_map(|vary| vary.get_mut("setting")) {
+            change_strings(vary, &|setting| Some(self.setting(setting)));
         }
         for (list, key) in [("rules", "set"), ("guide", "try")] {
-            for settings in root.tables_mut(list).filter_map(|entry| entry.table_mut(key)) {
-                let keys: BTreeSet<_> = settings.iter().map(|(key, _)| key.name.clone()).collect();
-                keys.iter().for_each(|key| settings.rename(key, &self.setting(key)));
+            for settings in tables_mut(root, list).filter_map(|entry| table_mut(entry, key)) {
+                let keys: BTreeSet<_> = settings.iter().map(|(key, _)| key.to_owned()).collect();
+                keys.iter().for_each(|key| rename(settings, (key, &self.setting(key))));
             }
         }
     }
@@ -147,13 +170,14 @@ impl ClientNames {
 }
 
 /// Returns the `count` of each client table by its ID, or 0 if the table has none.
-fn client_counts(root: &Table) -> BTreeMap<&str, i64> {
-    let lists = ["producers", "consumers"].into_iter().filter_map(|list| root.get(list));
+fn client_counts(root: &Tree) -> BTreeMap<&str, i64> {
+    let lists =
+        ["producers", "consumers"].into_iter().filter_map(|list| root.get(list)?.as_array());
     let mut counts = BTreeMap::new();
-    for client in lists.flat_map(|list| list.value.as_array().unwrap_or_default()) {
-        let count = client.value.get("count").and_then(as_integer).unwrap_or(0);
-        if let Some(id) = client.value.get("id").and_then(Literal::as_str) {
-            counts.insert(id, count.min(COUNT_MAX));
+    for client in lists.flatten().filter_map(Value::as_inline_table) {
+        let count = client.get("count").and_then(Value::as_integer).unwrap_or(0);
+        if let Some(id) = client.get("id").and_then(Value::as_str) {
+            counts.insert(id, count.min(COUNT_MAX.into()));
         }
     }
     counts

@@ -7,7 +7,6 @@ use super::{LAST_EDITION, Writer, edition};
 use crate::embedded::embedded;
 use crate::error::ScenarioError;
 use crate::model::types::Scenario;
-use crate::value::Document;
 use tribunal_model::event::RunFacts;
 
 /// A behavior of Kafka that the checks expect, and that some stored traces lack.
@@ -69,7 +68,7 @@ impl Scenario {
         let mut scenario = with_guide.filter(|own| own.behaves_like(&stored)).unwrap_or(stored);
         let writer = Writer::from_revision(revision);
         if writer == Writer::Earlier {
-            let edition = edition(Document::parse(&run.text, &file)?.root(), writer);
+            let edition = edition(&super::tree(&run.text, &file)?, writer);
             scenario.origin.context.recorder = Some(Recorder {
                 edition: edition.unwrap_or(LAST_EDITION),
                 revision: revision.unwrap_or(0),

@@ -2,17 +2,16 @@
 
 use std::sync::Arc;
 
-use crate::error::SourceText;
-use crate::format::document::KeyItem;
 use crate::internal::Effect;
-use crate::parser::admin;
-use crate::{ADMIN_TIMEOUT, Cluster, ConsumerSpec, Literal, Scenario};
+use crate::problem::At;
+use crate::resolve::admin;
+use crate::{ADMIN_TIMEOUT, Cluster, ConsumerSpec, Scenario};
 use tribunal_kafka::client::application::ApplicationSetup;
 use tribunal_model::config::Partitioner;
 use tribunal_model::context::{Command, ConsumerCommand, SeekTo};
 use tribunal_model::event::{FaultIndex, TransactionCall};
 use tribunal_model::pattern::Pattern;
-use tribunal_model::plan::{ClientPlan, CommandNotation, ReaderPlan};
+use tribunal_model::plan::{ClientPlan, CommandReader, ReaderPlan};
 use tribunal_model::protocol::CreateTopicsRequest;
 use tribunal_model::sorted::StableSort;
 use tribunal_model::time::{Duration, Instant};
@@ -21,18 +20,11 @@ use tribunal_model::time::{Duration, Instant};
 const HEADER_OVERHEAD: usize = 10;
 
 #[derive(Debug)]
-struct AdminNotation(Cluster);
+struct ClusterCommands(Cluster);
 
-impl CommandNotation for AdminNotation {
-    fn parse(&self, notation: &str) -> Option<Command> {
-        // Most faults are not commands, and a parse error is expensive to build.
-        if !admin::is_command(notation) {
-            return None;
-        }
-        let literal = Literal::from(notation.to_owned());
-        let source = SourceText { file: "", text: notation, prefix_length: 0 };
-        let item = KeyItem::new(source, "admin", &literal);
-        admin::command(&item, &self.0, ADMIN_TIMEOUT).ok()
+impl CommandReader for ClusterCommands {
+    fn parse(&self, command: &str) -> Option<Command> {
+        admin::command(&At::root(&command.to_owned()), &self.0, ADMIN_TIMEOUT).ok()
     }
 }
 
@@ -141,5 +133,5 @@ fn add_admin(plan: &mut ClientPlan, scenario: &Scenario) {
             plan.fault_commands.insert(FaultIndex(index), command.clone());
         }
     }
-    plan.notation = Some(Arc::new(AdminNotation(scenario.cluster.clone())));
+    plan.command_reader = Some(Arc::new(ClusterCommands(scenario.cluster.clone())));
 }

@@ -5,8 +5,12 @@
 //! was written, but the damage that it predicts is tolerated in every run.
 
 use crate::internal::has_added_faults;
-use crate::{Expectation, RuleBlock, Scenario};
+use crate::{Comparison, CountSpec, Expectation, RuleBlock, Scenario};
 use tribunal_model::expect::Harm;
+
+/// The counters of consumed records. A scenario that sets an upper limit for one of them states how
+/// many records are skipped.
+const CONSUMED_COUNTS: [&str; 2] = ["processed", "reads"];
 
 /// Returns whether the scenario's author has written an expectation for exactly this run.
 #[must_use]
@@ -34,4 +38,31 @@ pub fn nearest_expectation(scenario: &Scenario) -> &Expectation {
 #[must_use]
 pub fn allowed_harms(scenario: &Scenario) -> Vec<Harm> {
     [scenario.allowed.as_slice(), &nearest_expectation(scenario).allow].concat()
+}
+
+/// Returns the `[expect]` table for a file that includes the scenario's options. A run of that file
+/// has no options, so the table must not demand a prediction that was written for another run.
+#[must_use]
+pub fn for_file(scenario: &Scenario) -> Expectation {
+    let mut expectation = nearest_expectation(scenario).clone();
+    if !demands_predictions(scenario) {
+        expectation.may_violate.append(&mut expectation.violated);
+        drop_counts(&mut expectation);
+    }
+    expectation
+}
+
+/// Removes the expected counts, but keeps allowing the skips that they predict.
+pub fn drop_counts(expectation: &mut Expectation) {
+    let predicts_skips = expectation.counts.iter().any(limits_consumption);
+    if predicts_skips && !expectation.allow.contains(&Harm::Skipped) {
+        expectation.allow.push(Harm::Skipped);
+    }
+    expectation.counts.clear();
+}
+
+#[must_use]
+pub fn limits_consumption(count: &CountSpec) -> bool {
+    CONSUMED_COUNTS.contains(&count.count.as_str())
+        && matches!(count.comparison, Comparison::Less | Comparison::AtMost | Comparison::Equal)
 }

@@ -1,22 +1,9 @@
 //! The triggers, roles and selections of scripted faults, and the configuration of random faults.
 
-use crate::Scenario;
-use crate::fault::Fault;
-use tribunal_model::event::{ApiKey, GroupState};
+use tribunal_model::event::GroupState;
 use tribunal_model::files::FileName;
 use tribunal_model::ids::{BrokerId, BrokerSet, LogDirectory, PartitionIndex, ProcessId};
 use tribunal_model::time::{Duration, Instant};
-use tribunal_trace::narration::fault::FaultSentence;
-
-impl Scenario {
-    /// Describes a scripted or random fault in a sentence, such as "At 1.284s, b3 crashes and
-    /// restarts 1.2 s later."
-    #[doc(hidden)]
-    #[must_use]
-    pub fn describe_fault(&self, fault: &Fault) -> String {
-        FaultSentence::new(&fault.text, None).sentence()
-    }
-}
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum When {
@@ -86,14 +73,6 @@ pub enum ClientAction {
     Process,
     /// A consumer's offset commit succeeds.
     Commit,
-}
-
-/// Selects the requests or the responses of one API.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct MessageSpec {
-    pub api: ApiKey,
-    /// Whether to select the responses instead of the requests.
-    pub is_response: bool,
 }
 
 /// Selects files on a server's disk.

@@ -2,6 +2,7 @@
 //! which guarantees the checks enforce.
 
 mod client_plan;
+pub(super) mod cluster;
 pub(super) mod data_loss;
 pub(super) mod expectation;
 pub(super) mod fault_model;

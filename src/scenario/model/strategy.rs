@@ -2,7 +2,7 @@
 //! seed decides.
 
 use crate::model::types::Scenario;
-use crate::parser::vary::splitmix64;
+use crate::resolve::vary::splitmix64;
 use tribunal_model::time::{Duration, Instant};
 
 /// With `tail = "short"`, the seeds that are divisible by this number run the quiet period.

@@ -13,10 +13,10 @@ use self::definition::Definition;
 
 /// The values from which a changed copy of a [`Scenario`](crate::Scenario) is derived. They are
 /// ignored when scenarios are compared.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct Origin {
     pub(crate) context: RunContext,
-    /// The keys and settings that were resolved, or `None` while the parser is at work.
+    /// The keys and settings that were resolved, or `None` until the scenario has been resolved.
     pub(crate) definition: Option<Arc<Definition>>,
 }
 

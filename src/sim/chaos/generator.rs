@@ -6,11 +6,10 @@ use super::bounds::Bounds;
 use crate::process::ProcessIndex;
 use tribunal_model::choice::{ChoiceKind, Choices, Distribution, Subject};
 use tribunal_model::event::DiskFault;
+use tribunal_model::event::RandomOrigin;
 use tribunal_model::ids::ProcessId;
 use tribunal_model::time::{Duration, Instant};
-use tribunal_scenario::internal::{
-    Action, ClockOffset, Effect, Fault, RandomOrigin, Rate, Selector,
-};
+use tribunal_scenario::internal::{Action, ClockOffset, Effect, Fault, Rate, Selector};
 use tribunal_scenario::{Chaos, ChaosKind};
 
 /// The range of random message delays.
@@ -100,8 +99,10 @@ impl FaultGenerator<'_> {
         action: Action,
         duration: Duration,
     ) -> Fault {
-        let origin = RandomOrigin { at: self.bounds.now, kind, reason };
-        Fault::random(origin, action, duration, &|process| self.bounds.setup.name(process))
+        let origin = RandomOrigin { kind: kind.to_owned(), reason: reason.map(str::to_owned) };
+        Fault::random(self.bounds.now, origin, action, Some(duration), &|process| {
+            self.bounds.setup.name(process)
+        })
     }
 
     pub(super) fn no_target(&self, description: &str) -> GeneratedFault {

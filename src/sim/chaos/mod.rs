@@ -261,12 +261,12 @@ impl RandomFaults {
                     self.follow_ups.push(Arc::new(follow_up));
                 }
                 self.overlapping += 1;
-                let text = spec.text.clone().into();
+                let description = Arc::clone(&spec.description);
                 let fault = faults.add_random(spec);
                 env.emit(
                     ProcessId::World,
                     CausalContext::NONE,
-                    FaultFact::FaultDrawn { fault, text },
+                    FaultFact::FaultDrawn { fault, description },
                 );
                 Some(fault)
             }

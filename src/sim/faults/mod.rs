@@ -302,7 +302,11 @@ impl Faults {
                     effect.stopped = effect.stopped.plus(span);
                 }
             }
-            FaultEffect { text: record.spec.text.clone(), effect, is_random: is_random(fault) }
+            FaultEffect {
+                text: record.spec.description.to_string(),
+                effect,
+                is_random: is_random(fault),
+            }
         });
         effects.collect()
     }

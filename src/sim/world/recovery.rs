@@ -7,12 +7,13 @@ use crate::idle::Activity;
 use crate::process::PendingInput;
 use crate::queue::Timer;
 use tribunal_model::context::{Command, NewRecord};
+use tribunal_model::event::RandomOrigin;
 use tribunal_model::event::{CrashKind, FaultFact, OFFSETS_TOPIC};
 use tribunal_model::ids::ProcessId;
 use tribunal_model::plan::OUTAGE_FAULT;
 use tribunal_model::time::{CausalContext, Duration};
 use tribunal_scenario::ChaosKind;
-use tribunal_scenario::internal::{Action, Fault, RandomOrigin};
+use tribunal_scenario::internal::{Action, Fault};
 
 impl FaultTask {
     /// Returns whether the task starts a fault, which no longer happens in the recovery phase.
@@ -77,9 +78,12 @@ impl World {
     pub(crate) fn begin_outage(&mut self, action: Action) {
         self.interrupt_skip();
         let kind = if action.peers.is_empty() { ChaosKind::Crash } else { ChaosKind::Cut };
-        let origin = RandomOrigin { at: self.env.now, kind: kind.word(), reason: None };
-        let spec = Fault::permanent(origin, action, &|process| self.env.setup.name(process));
-        let drawn = FaultFact::FaultDrawn { fault: OUTAGE_FAULT, text: spec.text.clone().into() };
+        let origin = RandomOrigin { kind: kind.word().to_owned(), reason: None };
+        let spec = Fault::random(self.env.now, origin, action, None, &|process| {
+            self.env.setup.name(process)
+        });
+        let drawn =
+            FaultFact::FaultDrawn { fault: OUTAGE_FAULT, description: spec.description.clone() };
         self.faults.insert(OUTAGE_FAULT, spec);
         self.env.emit(ProcessId::World, CausalContext::NONE, drawn);
         self.fire_fault(OUTAGE_FAULT);

@@ -186,7 +186,7 @@ pub fn event(event: &Event, ctx: LabelContext<'_>) -> Vec<String> {
         Fact::Group(fact) => group(fact),
         Fact::World(fact) => world(fact),
         Fact::Fault(FaultFact::FaultStruck { fault, .. }) => {
-            Some(vec![ctx.names.fault(*fault).into_owned()])
+            Some(vec![ctx.names.fault_parts(*fault, None).clause()])
         }
         Fact::Fault(FaultFact::FaultHealed { fault, .. }) => {
             Some(vec![format!("end of fault: {}", ctx.names.fault_summary(*fault))])

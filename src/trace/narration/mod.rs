@@ -10,7 +10,6 @@
 //! | [`label`] | `truncate 2 → 1` | the Messages view |
 //! | [`line`](mod@line) | the base sentence with its time, process, step and cause | `run --long`, `explain`, `diff` |
 //! | [`timeline`] | `truncates offset 1 of orders-0 to match the new leader` | `run` |
-//! | [`fault`] | `b3 crashes and restarts 1.2 s later` | timelines and triggers |
 //! | [`explanation`] | a few sentences about an event, its causes and the next key event | the terminal UI |
 //! | [`record_history`] | the history of one record | `--follow` |
 //!
@@ -19,7 +18,6 @@
 #[doc(hidden)]
 pub mod explanation;
 #[doc(hidden)]
-pub mod fault;
 #[doc(hidden)]
 pub mod label;
 pub mod line;
@@ -29,16 +27,8 @@ pub mod timeline;
 
 pub use tribunal_model::event::{counted, plural};
 
-/// Joins names as in a sentence: `b1`, `b1 and b2`, `b1, b2 and b3`.
-#[must_use]
 #[doc(hidden)]
-pub fn join_names<T: AsRef<str>>(names: &[T]) -> String {
-    match names.iter().map(AsRef::as_ref).collect::<Vec<_>>().as_slice() {
-        [] => String::new(),
-        [only] => (*only).to_owned(),
-        [rest @ .., last] => format!("{} and {last}", rest.join(", ")),
-    }
-}
+pub use tribunal_model::internal::join_names;
 
 /// Converts the first letter to uppercase, for the start of a sentence.
 #[must_use]

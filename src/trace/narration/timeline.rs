@@ -7,17 +7,17 @@
 
 use tribunal_model::event::keys::escaped;
 use tribunal_model::event::{
-    ApiKey, ClientFact, DiskFault, Event, EventText, Fact, FaultFact, FaultIndex, GroupFact,
-    GroupState, LogFact, Names, NetworkFact, ReplicaFact, Symbol, TruncationReason, WorldFact,
-    event_at, is_internal,
+    ApiKey, ClientFact, DiskFault, Event, EventText, Fact, FaultAction, FaultFact, FaultIndex,
+    GroupFact, GroupState, LogFact, Names, NetworkFact, ReplicaFact, Symbol, TruncationReason,
+    WorldFact, event_at, is_internal,
 };
 use tribunal_model::ids::{BrokerId, Digest, LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
 use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::Instant;
 
-use super::fault::{FaultSentence, abbreviated, event_text};
 use crate::fold::{self, Part};
 use crate::view::{PartitionView, View};
+use tribunal_model::internal::abbreviated;
 
 /// The target number of lines for the timeline of a run in which no record was lost.
 const LINES: usize = 14;
@@ -365,7 +365,7 @@ impl<'a> TimelineBuilder<'a> {
     }
 
     fn line(&mut self, event: &'a Event) -> TimelineLine {
-        let EventText { mark, words } = event_text(event, self.names, self.events);
+        let EventText { mark, words } = event.text(self.names, self.events);
         let process = self.names.process(event.process).into_owned();
         let (subject, text) = match &event.fact {
             Fact::Fault(FaultFact::FaultStruck { fault, target }) => {
@@ -391,12 +391,12 @@ impl<'a> TimelineBuilder<'a> {
         fault: FaultIndex,
         target: Option<ProcessId>,
     ) -> (String, String) {
+        let mut sentence = self.names.fault_parts(fault, target);
         let target = target.map(|target| self.names.process(target).into_owned());
-        let mut sentence = FaultSentence::new(&self.names.fault(fault), target.as_deref());
         if let Some(end) = self.ends.get(&fault) {
-            sentence.set_duration(end.at.since(start.at));
+            sentence.lasts = sentence.lasts.and(Some(end.at.since(start.at)));
         }
-        if !sentence.is_flapping
+        if !matches!(self.names.fault(fault).action, FaultAction::Cut { flap: Some(_), .. })
             && let Some(action) = self.network_partition(start)
         {
             sentence.action = action;

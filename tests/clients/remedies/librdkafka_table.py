@@ -1,4 +1,4 @@
-"""Compares every row of src/core/librdkafka/properties.tsv with the librdkafka in confluent-kafka."""
+"""Compares every row of src/model/config/librdkafka.tsv with the librdkafka in confluent-kafka."""
 
 import ctypes
 import re
@@ -8,7 +8,7 @@ from pathlib import Path
 
 import confluent_kafka
 
-TABLE = Path(__file__).parents[3] / "src/core/librdkafka/properties.tsv"
+TABLE = Path(__file__).parents[3] / "src/model/config/librdkafka.tsv"
 OK, INVALID, UNKNOWN = 0, -1, -2
 # The defaults of these properties depend on the build or on the platform.
 BUILD_DEFAULTS = {"builtin.features", "sasl.kerberos.kinit.cmd"}

@@ -69,9 +69,7 @@ pub(super) fn scenario() -> Scenario {
 
 /// Builds a scripted fault.
 pub(super) fn fault(at_us: u64, action: Action, duration_us: Option<u64>) -> Fault {
-    let text = format!("{} {action:?}", Instant(at_us));
     let mut fault = Fault::new(Instant(at_us), action, duration_us.map(Duration));
-    fault.text = text;
     fault.line = 1;
     fault
 }

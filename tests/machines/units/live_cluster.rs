@@ -8,6 +8,7 @@ use tribunal::ids::Offset;
 use tribunal::live::*;
 use tribunal::protocol::Response;
 use tribunal::scenario::Scenario;
+use tribunal::scenario::file::{LogEnd, Position, PositionTable, Word};
 use tribunal::time::{Duration, Instant};
 
 use tribunal::sim::host::{RunOptions, Session};
@@ -32,11 +33,11 @@ fn record(key: &str, value: &str) -> RecordOptions {
     }
 }
 
-fn consumer_options(from: &str) -> ConsumerOptions {
+fn consumer_options() -> ConsumerOptions {
     ConsumerOptions {
         topic: "payments".to_owned(),
         partitions: vec![0, 1, 2],
-        from: Some(from.to_owned()),
+        from: Some(Position::End(Word(LogEnd::Beginning))),
         ..ConsumerOptions::default()
     }
 }
@@ -55,23 +56,18 @@ fn replaying_saved_session_produces_same_events() {
         let sent = live.send("payments", &record(key, value)).expect("the record is valid");
         assert!(matches!(sent, SendOutcome::Acknowledged(_, Some(_))), "{sent:?}");
     }
-    let (id, process) =
-        live.start_consumer(&consumer_options("\"beginning\"")).expect("the consumer starts");
+    let (id, process) = live.start_consumer(&consumer_options()).expect("the consumer starts");
     live.run_for(Duration::from_millis(500), |event| {
         live_events.push(event.clone());
         false
     });
     live.stop_consumer(&id, process, false).expect("the consumer stops");
-    live.fault("crash = \"b1\"", None).expect("the fault is valid");
-    let link_fault = live
-        .fault("cut = [\"b2\", \"b3\"]", Some("heal-after"))
-        .expect("the fault is valid")
-        .number;
+    live.fault("crash = \"b1\"", false).expect("the fault is valid");
+    let link_fault = live.fault("cut = [\"b2\", \"b3\"]", true).expect("the fault is valid").number;
     live.wait(Duration::from_secs(2));
     live.end_fault(link_fault);
-    live.fault("restart = \"b1\"", None).expect("the fault is valid");
-    let group =
-        ConsumerOptions { group: Some("g1".to_owned()), from: None, ..consumer_options("") };
+    live.fault("restart = \"b1\"", false).expect("the fault is valid");
+    let group = ConsumerOptions { group: Some("g1".to_owned()), from: None, ..consumer_options() };
     let (id, process) = live.start_consumer(&group).expect("the consumer starts");
     live.wait(Duration::from_secs(3));
     live.stop_consumer(&id, process, true).expect("the consumer stops");
@@ -94,8 +90,9 @@ fn invalid_command_has_no_effect() {
     let (text, now) = (live.save(), live.now());
     assert!(live.run_admin_command("create-topik payments").is_err());
     assert!(live.send("no/where", &record("a", "b")).is_err());
-    assert!(live.fault("crash = \"b9\"", None).is_err());
-    assert!(live.start_consumer(&consumer_options("\"middle\"")).is_err());
+    assert!(live.fault("crash = \"b9\"", false).is_err());
+    let from = Some(Position::At(PositionTable { offset: Some(-1), timestamp: None }));
+    assert!(live.start_consumer(&ConsumerOptions { from, ..consumer_options() }).is_err());
     assert_eq!((live.save(), live.now()), (text, now));
 }
 
@@ -143,8 +140,7 @@ fn canceled_command_does_not_affect_next() {
         live.run_admin_command("describe-topic nothing").expect("the admin command is valid").code,
         Some(ErrorCode::RequestTimedOut)
     );
-    let (id, process) =
-        live.start_consumer(&consumer_options("\"beginning\"")).expect("the consumer starts");
+    let (id, process) = live.start_consumer(&consumer_options()).expect("the consumer starts");
     live.stop_consumer(&id, process, false).expect("a started consumer can be stopped");
     stop.store(false, Ordering::Relaxed);
     let response =
@@ -159,11 +155,11 @@ fn fault_whose_target_matches_no_process_is_not_saved() {
     let mut live = Live::start(3);
     live.run_admin_command("create-topic payments partitions=1 replication-factor=1")
         .expect("the admin command is valid");
-    live.fault("crash = [\"b1\", \"b2\", \"b3\"]", None).expect("the fault is valid");
+    live.fault("crash = [\"b1\", \"b2\", \"b3\"]", false).expect("the fault is valid");
     live.wait(Duration::from_secs(12));
     let text = live.save();
     assert!(
-        live.fault("crash = \"leader(payments-0)\"", None).expect("the fault is valid").was_missed
+        live.fault("crash = \"leader(payments-0)\"", false).expect("the fault is valid").was_missed
     );
     assert_eq!(live.save(), text);
 }

@@ -101,13 +101,10 @@ fn record_session(name: &str) -> (PathBuf, u32) {
     live.run_admin_command("create-topic orders replication-factor=3")
         .expect("the admin command is valid");
     live.wait(Duration::from_millis(500));
-    let link_fault = live
-        .fault("cut = [\"b1\", \"b2\"]", Some("heal-after"))
-        .expect("the fault is valid")
-        .number;
+    let link_fault = live.fault("cut = [\"b1\", \"b2\"]", true).expect("the fault is valid").number;
     live.wait(Duration::from_millis(300));
     live.end_fault(link_fault);
-    live.fault("crash = \"b1\"", None).expect("the fault is valid");
+    live.fault("crash = \"b1\"", false).expect("the fault is valid");
     live.wait(Duration::from_secs(1));
     assert_eq!(live.finish_recording(), Some(Ok(RecordingExtent::Whole)));
     assert!(live.finish_recording().is_none());

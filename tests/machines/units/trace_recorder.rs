@@ -14,7 +14,10 @@ fn hashes_canonical_bytes_in_order() {
     let mut bytes = Vec::new();
     for event in events {
         recorder.observe(event, Location::caller());
-        event.put(&mut bytes);
+        // The first event holds the scenario's text, which the hash leaves out.
+        if event.fact.name() != "RunStarted" {
+            event.put(&mut bytes);
+        }
         assert_eq!(recorder.hash(), xxhash_rust::xxh64::xxh64(&bytes, 0));
     }
     assert!(recorder.events().is_empty(), "events are kept only on request");

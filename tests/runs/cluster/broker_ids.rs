@@ -35,7 +35,7 @@ fn first_broker_id_applies_to_voters_racks_and_spare_brokers() {
             .servers()
             .filter_map(|server| scenario.cluster.rack_of(server))
             .collect();
-        assert_eq!(racks, ["A", "B", "C", "D"]);
+        assert_eq!(racks, ["A", "B", "C", "D", "A"]);
     }
 }
 
@@ -57,7 +57,7 @@ fn id_outside_cluster_is_rejected() {
     );
     assert!(
         error("brokers = 2", r#"topics = [{ name = "t", assignment = [[0]] }]"#)
-            .contains("assignment")
+            .contains("broker 0 does not exist")
     );
     assert!(error("first-broker-id = 3000, brokers = 2", "").contains("first-broker-id"));
     assert!(error("first-broker-id = 2998, brokers = 2", "").contains("cannot be simulated"));

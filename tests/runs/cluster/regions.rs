@@ -3,7 +3,7 @@
 
 use tribunal::event::{Fact, FaultFact, WorldFact};
 use tribunal::ids::{BrokerId, ProcessId};
-use tribunal::scenario::{Scenario, ScenarioFile};
+use tribunal::scenario::{Scenario, ScenarioText};
 use tribunal::time::Duration;
 
 const TWO_REGIONS: &str = r#"name = "two"
@@ -177,7 +177,7 @@ fn errors_have_location_and_fix() {
 }
 
 fn pair(west: &str, east: &str) -> Result<[Scenario; 2], String> {
-    let file = |name: &str, extra: &str| ScenarioFile {
+    let file = |name: &str, extra: &str| ScenarioText {
         name: format!("{name}.toml"),
         text: format!("name = \"{name}\"\nduration = \"9s\"\ncluster = {{ brokers = 1 }}\n{extra}"),
     };
@@ -205,7 +205,7 @@ fn one_file_may_define_cluster_link_and_its_faults() {
             );
         }
         let link_faults: Vec<_> =
-            west.link_faults().into_iter().map(|(index, keys)| (index.0, keys)).collect();
+            west.link_faults().into_iter().map(|(index, keys)| (index.0, keys.to_toml())).collect();
         assert_eq!(
             link_faults,
             [(1, "cut = [\"west\", \"east\"]\nheal-after = \"1s\"\n".to_owned())]

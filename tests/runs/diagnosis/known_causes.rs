@@ -176,7 +176,7 @@ fn separate_incidents_keep_their_times_and_triggers() {
         [vec!["network-partition"], vec!["replica-lag", "network-partition"]]
     );
     for (stall, fault) in stalls.iter().zip(scenario.faults.iter().rev()) {
-        assert_eq!(stall.trigger, Trigger::Minimal(vec![scenario.describe_fault(fault)]));
+        assert_eq!(stall.trigger, Trigger::Minimal(vec![fault.description.sentence()]));
     }
 }
 

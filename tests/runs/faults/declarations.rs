@@ -1,6 +1,8 @@
-//! Tests the notation and the keys that are derived from the fault declarations.
+//! Tests the keys that are derived from a fault, and the notation of earlier traces.
 
-use tribunal::event::FaultIndex;
+use tribunal::event::canonical::Field;
+use tribunal::event::{FaultDescription, FaultIndex};
+use tribunal::scenario::file::{Never, Word};
 use tribunal::{Names, Scenario};
 use tribunal_core::scenario::internal::{Fault, Selector};
 
@@ -31,10 +33,18 @@ fn recorded() -> impl Iterator<Item = (Scenario, &'static str)> {
     })
 }
 
+/// Decodes a fault as the traces of revision 14 and earlier store it.
+pub(super) fn from_notation(notation: &str) -> FaultDescription {
+    let mut bytes = Vec::new();
+    notation.to_owned().put(&mut bytes);
+    FaultDescription::take(&mut bytes.as_slice()).expect(notation)
+}
+
 #[test]
-fn stored_notation_never_changes() {
+fn notation_of_earlier_traces_gives_the_same_sentence() {
     for (scenario, notation) in recorded() {
-        assert_eq!(first_fault(&scenario).text, notation);
+        let description = first_fault(&scenario).description;
+        assert_eq!(from_notation(notation).sentence(), description.sentence());
     }
 }
 
@@ -46,9 +56,9 @@ fn keys_round_trip() {
             names.set_process(process, name);
         }
         let fault = first_fault(&scenario);
-        let keys = fault.to_keys(&|process| names.process(process).into_owned()).expect(notation);
-        let is_permanent = notation.contains(", never ");
-        let keys = keys.with_some("heal", is_permanent.then_some("never"));
+        let mut keys =
+            fault.to_entry(&|process| names.process(process).into_owned()).expect(notation);
+        keys.heal = notation.contains(", never ").then_some(Word(Never::Never));
         let read = scenario.read_fault(&keys).expect(notation);
         assert_eq!((read.when, read.action, read.lasts), (fault.when, fault.action, fault.lasts));
     }
@@ -74,10 +84,14 @@ fn labels_omit_every_start_and_ending() {
     let endings = ["", ", resume after 1s", ", never resumed", ", for 2s", ", back after 2s"];
     let mut names = Names::default();
     for start in times.into_iter().chain(events) {
-        for action in ["pause b2", "pause members(a, heal after b)"] {
+        for (action, summary) in [
+            ("pause b2", "b2 is paused"),
+            ("pause members(a, heal after b)", "the members of group a, heal after b are paused"),
+        ] {
             for ending in endings {
-                names.set_fault(FaultIndex(0), format!("{start} {action}{ending}"));
-                assert_eq!(names.fault_summary(FaultIndex(0)), action, "{start} {ending}");
+                let description = from_notation(&format!("{start} {action}{ending}"));
+                names.set_fault(FaultIndex(0), description.into());
+                assert_eq!(names.fault_summary(FaultIndex(0)), summary, "{start} {ending}");
             }
         }
     }

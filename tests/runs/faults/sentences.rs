@@ -4,9 +4,10 @@ use tribunal::event::{Fact, FaultFact};
 use tribunal::scenario::fault_kinds::FAULT_KINDS;
 use tribunal::scenario::{MUSEUM, builtin_scenarios};
 use tribunal::trace::Names;
-use tribunal::trace::narration::fault::{FaultSentence, event_text};
 use tribunal::trace::narration::timeline;
 use tribunal::{Scenario, Trial};
+
+use super::declarations::from_notation;
 
 fn scenario(rest: &str) -> Scenario {
     let text = format!(
@@ -71,7 +72,7 @@ fn every_kind_of_scripted_fault_has_a_sentence() {
         let users = "users = [{ name = 'alice', acls = 'write topic o' }, { name = 'bob', \
                      token-lifetime = '1h' }]";
         let scenario = scenario(&format!("{users}\nfaults = [{{ {fault} }}]"));
-        scenario.describe_fault(scenario.faults.first().expect("the scenario has a fault"))
+        scenario.faults.first().expect("the scenario has a fault").description.sentence()
     };
     for kind in FAULT_KINDS {
         let row = SCRIPTED.lines().find(|row| row.starts_with(&format!("{} =", kind.key)));
@@ -91,10 +92,7 @@ fn built_in_scenarios_need_no_notation() {
         let scenario = Scenario::embedded(name)
             .and_then(Result::ok)
             .expect("the scenario is built in and valid");
-        scenario
-            .faults
-            .iter()
-            .for_each(|fault| assert_no_notation(&scenario.describe_fault(fault)));
+        scenario.faults.iter().for_each(|fault| assert_no_notation(&fault.description.sentence()));
         chaos.extend(scenario.chaos.is_some().then_some(scenario));
     }
     for scenario in tribunal_tests::sample(chaos, 10) {
@@ -107,22 +105,19 @@ fn built_in_scenarios_need_no_notation() {
             )
         };
         for event in outcome.events().iter().filter(|event| mentions_fault(&event.fact)) {
-            assert_no_notation(&event_text(event, &names, outcome.events()).words);
+            assert_no_notation(&event.text(&names, outcome.events()).words);
         }
     }
     assert_eq!(
-        FaultSentence::new(
-            "2.000s slow broker-heartbeat up to 387ms b1 b2 b3 -> k1, for 1.500s",
-            None
-        )
-        .sentence(),
+        from_notation("2.000s slow broker-heartbeat up to 387ms b1 b2 b3 -> k1, for 1.500s")
+            .sentence(),
         "At 2.000s, BrokerHeartbeat requests from b1, b2 and b3 to k1 are delayed by up to 387 ms \
          for 1.5 s."
     );
 }
 
 #[test]
-fn random_faults_have_sentences() {
+fn random_faults_of_earlier_traces_have_sentences() {
     for (notation, clause) in [
         ("isolate member c1 | b1 b2, for 2s", "c1 is partitioned from b1 and b2 for 2 s"),
         ("after election at b1, power-off b1, for 2s", "b1 loses power and restarts 2 s later"),
@@ -137,7 +132,7 @@ fn random_faults_have_sentences() {
         ("bit-rot k1, for 2s", "the disk of k1 returns corrupted data for 2 s"),
         ("voter k4 joins", "the operator asks to add k4 to the metadata quorum"),
     ] {
-        assert_eq!(FaultSentence::new(&format!("1.000s {notation}"), None).clause(), clause);
+        assert_eq!(from_notation(&format!("1.000s {notation}")).parts(None).clause(), clause);
     }
 }
 
@@ -229,7 +224,7 @@ fn names_are_not_mistaken_for_notation() {
             );
             let scenario = Scenario::read(&text.replace('@', name), "names.toml").expect(name);
             let fault = scenario.faults.first().expect("the scenario has a fault");
-            assert_eq!(scenario.describe_fault(fault), sentence.replace('@', name));
+            assert_eq!(fault.description.sentence(), sentence.replace('@', name));
         }
     }
 }

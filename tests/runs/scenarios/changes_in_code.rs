@@ -1,10 +1,12 @@
 //! Tests the private part of a scenario, and the scenarios that are derived from another one.
 
 use tribunal::choice::Randomness;
-use tribunal::scenario::{Document, Literal, MUSEUM, Scenario, builtin_scenarios};
+use tribunal::scenario::file::FaultEntry;
+use tribunal::scenario::{MUSEUM, Scenario, builtin_scenarios};
+use tribunal::time::Duration;
 use tribunal::trial::diagnosis::{Diagnosis, Experiments, Trigger};
 use tribunal::trial::shrink::script_random_faults;
-use tribunal_core::scenario::internal::{self, resolve};
+use tribunal_core::scenario::internal;
 use tribunal_tests::{parse_valid, sample};
 
 /// A leader acknowledges records alone and then crashes. The pause is unrelated.
@@ -65,8 +67,7 @@ fn seed_in_file_and_seed_as_argument_give_same_diagnosis() {
 #[test]
 fn edited_seed_reaches_derived_scenarios() -> TestResult {
     let scenario = Scenario { seed: u64::MAX, ..parse_valid(&format!("{LOSS}{VARY}")) };
-    let keys = internal::keys(&scenario).ok_or("the text is invalid")?;
-    assert_eq!(parse_valid(&resolve(&keys, &scenario, &[])?.text).seed, u64::MAX);
+    assert_eq!(parse_valid(&scenario.as_one_file(scenario.seed)?.text).seed, u64::MAX);
     assert_eq!(scenario.for_seed(3).with_pin(CHOICE)?.seed, u64::MAX);
     Ok(())
 }
@@ -90,7 +91,7 @@ fn context_survives_every_change_and_is_in_no_text() -> TestResult {
         .with_pin(CHOICE)?
         .with_randomness(Randomness::None)?
         .with_seed(3)?
-        .with_settings_in_text()?;
+        .as_one_file(3)?;
     for derived in [&*changed.for_seed(2), &script_random_faults(&scenario, 2)?] {
         assert_eq!(internal::followed_check(derived), Some("no-duplicates"));
     }
@@ -113,7 +114,7 @@ fn options_applied_together_equal_options_applied_separately() -> TestResult {
     let together =
         internal::with_options(&scenario, &settings, &faults, &[CHOICE.to_owned()], None)?;
     assert_eq!(together, separately.with_pin(CHOICE)?);
-    assert!(together.text.contains("\nloss = { to = 'b2', from = 'b1', percent = 1.50 }\n"));
+    assert!(together.text.contains("\nloss = { from = \"b1\", to = \"b2\", percent = 1.5 }\n"));
 
     let invalid = "at = '1s', crash = 'b9'";
     assert_eq!(
@@ -127,34 +128,30 @@ fn options_applied_together_equal_options_applied_separately() -> TestResult {
 fn resolved_keys_equal_their_saved_text() -> TestResult {
     for (name, text) in sample(builtin_scenarios().chain(MUSEUM.iter().copied()), 10) {
         let original = Scenario::read(text, name)?;
-        let mut keys = internal::keys(&original).ok_or(name)?;
-        let derived = resolve(&keys, &original, &original.topics)?;
+        let mut keys = original.value()?;
+        let derived = original.derive(&keys, name)?;
         assert_eq!(Scenario::read(&derived.text, &derived.file)?, derived, "{name}");
-        assert_eq!(derived.text.parse::<toml::Table>()?, text.parse()?, "{name}");
+        assert_eq!(derived.value()?, keys, "{name}");
         assert_eq!(derived.topics, original.topics, "{name}");
 
-        internal::set_expectation(&mut keys, &derived.expect);
-        assert_eq!(resolve(&keys, &original, &[])?.expect, derived.expect, "{name}");
-        // Sessions store these faults, so they must keep the spelling of the `toml` crate.
-        for fault in original.fault_documents() {
-            let lines =
-                fault.entries().map(|(key, value)| format!("{key} = {}\n", value.sorted_text()));
-            assert_eq!(fault.text(), lines.collect::<String>(), "{name}");
+        keys.set_expectation(&derived.expect);
+        assert_eq!(original.derive(&keys, name)?.expect, derived.expect, "{name}");
+        for fault in keys.faults {
+            assert_eq!(FaultEntry::parse(&fault.to_toml(), name)?, fault, "{name}");
+            assert_eq!(FaultEntry::parse(&fault.one_line(), name)?, fault, "{name}");
         }
     }
     Ok(())
 }
 
 #[test]
-fn document_keeps_spelling_and_locates_errors_after_edits() -> TestResult {
-    let mut fault =
-        Document::parse("cut=[ 'b1',['b2'] ] # link\nheal='never'", "fault")?.with("at", "1s");
-    fault.change_strings(|_, text| (text == "b2").then(|| "b99".to_owned()));
-    assert_eq!(fault.text(), "cut=[ 'b1',[\"b99\"] ] # link\nheal='never'\nat = \"1s\"\n");
-    assert_eq!(fault.one_line(), "cut = [ 'b1',[\"b99\"] ], heal = 'never', at = \"1s\"");
+fn error_in_edited_fault_has_a_location() -> TestResult {
+    let fault = FaultEntry::parse("cut=[ 'b1',['b2'] ] # link\nheal='never'", "fault")?;
+    let mut fault = fault.at(Duration::from_secs(1));
+    *fault.sides_mut().pop().ok_or("the fault has no targets")? = vec!["b99".to_owned()];
+    assert_eq!(fault.one_line(), r#"at = "1s", cut = ["b1", "b99"], heal = "never""#);
 
-    let moved = Literal::from(fault).to_document().ok_or("the fault is not a table")?;
-    let error = parse_valid(LOSS).read_fault(&moved).expect_err("there is no such broker");
+    let error = parse_valid(LOSS).read_fault(&fault).expect_err("there is no such broker");
     assert_eq!(error.source_text.get(error.span.0..error.span.1), Some("\"b99\""));
     Ok(())
 }
@@ -188,8 +185,8 @@ fn saved_fix_does_not_demand_the_failure_that_it_prevents() -> TestResult {
         ),
     ] {
         let fixed = parse_valid(&text).with_settings(&setting("producer.p1.acks", "all"))?;
-        let saved = tribunal_core::internal::self_contained(&fixed)?;
-        assert!(saved.text.contains(&base), "{}", saved.text);
+        let saved = fixed.as_one_file(fixed.seed)?;
+        assert!(saved.text.contains("# A comment.\n[[producers]]"), "{}", saved.text);
         for file in [saved, script_random_faults(&fixed, 1)?] {
             let scenario = parse_valid(&file.text);
             assert_eq!(scenario.expect.may_violate, ["any-ack-durable"]);

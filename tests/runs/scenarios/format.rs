@@ -154,36 +154,22 @@ const CONSUMER_KEYS: &[(&str, Result<&str, &str>)] = &[
     ("id", Err("`id` cannot be changed by a setting")),
     ("count", Err("`count` cannot be changed by a setting")),
     ("number", Err("`number` cannot be changed by a setting")),
-    (
-        "group",
-        Err("`group` has a different name when used as a setting (use `consumer.NAME.group.id`)"),
-    ),
-    (
-        "instance",
-        Err("`instance` has a different name when used as a setting (use \
-             `consumer.NAME.group.instance.id`)"),
-    ),
-    ("share-group", Err("`share-group` cannot be changed by a setting")),
-    ("group-config", Err("`group-config` cannot be changed by a setting")),
-    ("topics", Err("`topics` cannot be changed by a setting")),
-    ("pattern", Err("`pattern` cannot be changed by a setting")),
-    ("assign", Err("`assign` cannot be changed by a setting")),
+    ("group", Ok("other")),
+    ("instance", Ok("first")),
+    ("share-group", Err("a share consumer does not support `group`")),
+    ("group-config", Err("`group-config` is a table, so its keys must be set individually")),
+    ("topics", Ok("['orders']")),
+    ("pattern", Err("`assign`, `topics` and `pattern` are mutually exclusive")),
+    ("assign", Err("`assign` must be a list")),
     ("from", Ok("end")),
     ("start", Ok("1s")),
     ("start-every", Ok("20ms")),
     ("stop", Ok("3s")),
     ("kafka", Ok("3.9")),
-    ("disabled", Err("`disabled` cannot be changed by a setting")),
-    (
-        "config",
-        Err("`config` has a different name when used as a setting (use `consumer.NAME.KEY`)"),
-    ),
-    (
-        "processing",
-        Err("`processing` has a different name when used as a setting (use \
-             `consumer.NAME.processing.KEY`)"),
-    ),
-    ("do", Err("`do` cannot be changed by a setting")),
+    ("disabled", Ok("true")),
+    ("config", Err("`config` cannot be changed by a setting")),
+    ("processing", Err("`processing` is a table, so its keys must be set individually")),
+    ("do", Err("`do` must be a list of tables")),
     ("processing.per-record", Ok("3ms")),
     ("processing.per-poll", Ok("3ms")),
     ("processing.commit", Ok("each")),
@@ -191,21 +177,17 @@ const CONSUMER_KEYS: &[(&str, Result<&str, &str>)] = &[
     ("processing.commits-finished", Ok("false")),
     ("processing.promise", Ok("none")),
     ("processing.fails-on", Ok("corrupt")),
-    ("processing.on-failure", Err("`processing.on-failure` cannot be \"1\"")),
+    ("processing.on-failure", Err("`on-failure` cannot be \"1\"")),
     ("processing.renew-every", Err("`1` has no valid time unit")),
     (
         "processing.writes",
-        Err("`processing.writes` is a table, so its keys must be set individually \
-             (`processing.writes.topic`, `processing.writes.above`)"),
+        Err("`processing.writes` is a table, so its keys must be set individually"),
     ),
     ("user", Err("unknown user `1`")),
     ("processing.writes.topic", Ok("orders-0")),
     ("processing.writes.above", Ok("-7")),
-    (
-        "processing.writes.config",
-        Err("`processing.writes.config` is a table, so its keys must be set individually (omit \
-             the table name when setting a Kafka key, as in `processing.writes.KEY`)"),
-    ),
+    ("processing.writes.config", Err("`config` is a table, so its keys must be set individually")),
+    ("except", Err("`except` cannot be changed by a setting")),
 ];
 
 #[test]
@@ -286,19 +268,18 @@ fn application_output_settings_are_validated() {
         (
             "c2.processing.writes.above",
             "3",
-            "`writes` requires a topic (also set `processing.writes.topic`)",
+            "`writes` is missing the required key `topic` (also set `processing.writes.topic`)",
         ),
         (
             "c1.processing.writes.above",
             "much",
-            "`processing.writes.above` must be an integer of at least -9223372036854775808, not \
-             the string \"much\" ()",
+            "`above` must be an integer, not the string \"much\" ()",
         ),
         ("c1.processing.writes.topic", "order", "unknown topic `order` (did you mean `orders`?)"),
         (
             "c1.processing.writes.topics",
             "orders",
-            "`writes` has no key `topics` (did you mean `processing.writes.topic`?)",
+            "unknown key `topics` in `writes` (did you mean `topic`?)",
         ),
         (
             "c1.processing.writes.acsk",
@@ -313,17 +294,13 @@ fn application_output_settings_are_validated() {
         (
             "c1.processing.comit",
             "each",
-            "`processing` has no key `comit` (did you mean `processing.commit`?)",
+            "unknown key `comit` in `processing` (did you mean `commit`?)",
         ),
-        (
-            "c1.processing.commit",
-            "aftr",
-            "`processing.commit` cannot be \"aftr\" (did you mean \"after\"?)",
-        ),
+        ("c1.processing.commit", "aftr", "`commit` cannot be \"aftr\" (did you mean \"after\"?)"),
         (
             "c1.processing.hands-over",
             "maybe",
-            "`processing.hands-over` must be true or false, not the string \"maybe\" ()",
+            "`hands-over` must be true or false, not the string \"maybe\" ()",
         ),
         (
             "c1.start",
@@ -342,12 +319,6 @@ fn application_output_settings_are_validated() {
             "c2.from",
             "middle",
             "`from` cannot be \"middle\" (expected one of \"beginning\", \"end\")",
-        ),
-        (
-            "c1.config.max.poll.records",
-            "3",
-            "`config.max.poll.records` has a different name when used as a setting (use \
-             `consumer.NAME.max.poll.records`)",
         ),
     ] {
         assert_eq!(

@@ -361,7 +361,7 @@ fn skips_and_reports_inapplicable_guide_step() {
         fewer.guide.iter().map(|guide_step| guide_step.text.as_str()).collect::<Vec<_>>(),
         ["two"]
     );
-    assert_eq!(fewer.notes, ["line 11: skipped a guide stop: unknown partition `orders-1`"]);
+    assert_eq!(fewer.notes, ["line 8: skipped a guide stop: unknown partition `orders-1`"]);
 }
 
 #[test]

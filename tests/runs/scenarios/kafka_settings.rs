@@ -71,9 +71,10 @@ fn unmodeled_keys_of_commands_are_reported() {
 }
 
 #[test]
-fn idempotence_that_transactions_override_is_reported() {
+fn transactions_reject_a_setting_that_disables_idempotence() {
     let consumer = "consumers = [{ id = 'c', group = 'g', topics = ['t'], \
                     processing = { commit = 'transaction', writes = { topic = 'out' } } }]";
     let key = "consumer.c.processing.writes.enable.idempotence";
-    assert_eq!(with_setting(&read(&[CLUSTER, consumer]), key, "false").no_effect, [key]);
+    let changed = read(&[CLUSTER, consumer]).with_settings(&[(key.to_owned(), "false".to_owned())]);
+    assert!(changed.is_err_and(|error| error.message.contains("require an idempotent producer")));
 }

@@ -39,13 +39,17 @@ fn parses_lost_ack_scenario() {
         producer.sends.iter().map(|(at, _)| *at).collect::<Vec<_>>(),
         [Instant(1_000_000), Instant(1_190_000)]
     );
-    let texts: Vec<_> =
-        scenario.faults.iter().map(|fault| (fault.line, fault.text.as_str())).collect();
+    let texts: Vec<_> = scenario
+        .faults
+        .iter()
+        .map(|fault| format!("{}: {}", fault.line, fault.description))
+        .collect();
     assert_eq!(
         texts,
         [
-            (31, "1.180s cut leader(orders-0) | followers(orders-0), heal after 400ms"),
-            (36, "1.284s crash leader(orders-0), restart after 1200ms"),
+            "31: at 1.18s, the leader of orders-0 is partitioned from the followers of orders-0 \
+             for 400 ms",
+            "36: at 1.284s, the leader of orders-0 crashes and restarts 1.2 s later",
         ]
     );
     let leader = Selector::Role(Role::Leader("orders".to_owned(), PartitionIndex(0)));
@@ -116,16 +120,15 @@ fn overrides_topic_size_and_producer_load() {
     };
     assert_eq!(
         message("producer.p1.load.keys", "3"),
-        "`load` requires `rate` (also set `load.rate`)"
+        "`load` is missing the required key `rate` (also set `load.rate`)"
     );
     assert_eq!(
         message("producer.p1.load", "3"),
-        "`load` has a different name when used as a setting (use `producer.NAME.load.KEY`)"
+        "`load` is a table, so its keys must be set individually (use `producer.p1.load.KEY`)"
     );
     assert_eq!(
         message("producer.p1.topic", "bills"),
-        "`topic` cannot be changed by a setting (the available settings for a producer are \
-         `start`, `user`, `kafka`, `load.KEY`, `transactions.KEY` and Kafka's configuration keys)"
+        "unknown topic `bills` (the topics are `orders`)"
     );
     assert_eq!(
         message("topic.orders.replication-factor", "4"),
@@ -181,7 +184,7 @@ fn added_fault_survives_reparsing() {
         .with_fault(r#"at = "1.5s", power-off = "b2", restart-after = "1s""#)
         .expect("the fault is valid");
     let added = scenario.faults.last().expect("the scenario has the added fault");
-    assert_eq!(added.text, "1.5s power off b2, restart after 1s");
+    assert_eq!(added.description.to_string(), "at 1.5s, b2 loses power and restarts 1 s later");
     assert_eq!(added.when, When::At(Instant(1_500_000)));
     let b2 = Selector::Process(ProcessId::Broker(BrokerId(2)));
     assert_eq!(added.action, Effect::PowerOff.on(vec![b2]));
@@ -195,8 +198,11 @@ fn added_fault_survives_reparsing() {
         before.with_fault(r#" after = "p1 ack 1", loss = { from = ["b1", "b2"], to = "p1", percent = 12.5 }, heal = "never" "#);
     let nested = nested.expect("a fault can have nested tables and lists");
     assert_eq!(
-        nested.faults.last().map(|fault| fault.text.as_str()),
-        Some("after p1 ack 1: lose 12.5% of b1+b2 -> p1, never healed")
+        nested.faults.last().map(|fault| fault.description.to_string()).as_deref(),
+        Some(
+            "after p1 receives its 1st acknowledgment, 12.5% of the messages from b1 and b2 to p1 \
+             are dropped"
+        )
     );
 }
 

@@ -1,7 +1,8 @@
 //! Tests scenarios that are built or changed as values, and the list of all errors of a file.
 
 use tribunal::live::{Live, RecordOptions};
-use tribunal::scenario::{Document, MUSEUM, Scenario, builtin_scenarios};
+use tribunal::scenario::file::FaultEntry;
+use tribunal::scenario::{MUSEUM, Scenario, builtin_scenarios};
 use tribunal::time::Duration;
 use tribunal_tests::sample;
 
@@ -108,10 +109,14 @@ fn fields_edited_in_code_are_kept_when_settings_faults_or_seed_change() {
     );
     let changed = changed.and_then(|changed| changed.with_seed(7)).expect("the fault is valid");
     let sampled = changed.for_seed(1);
-    let faults: Vec<&str> = sampled.faults.iter().map(|fault| fault.text.as_str()).collect();
+    let faults: Vec<_> = sampled.faults.iter().map(|fault| fault.description.to_string()).collect();
     assert_eq!(
         (sampled.duration, sampled.seed, faults),
-        (edited.duration, 7, vec!["2s lose 1.50% of b1 -> b2, never healed"])
+        (
+            edited.duration,
+            7,
+            vec!["at 2s, 1.5% of the messages from b1 to b2 are dropped".to_owned()]
+        )
     );
     assert!(sampled.topics.iter().all(|topic| topic.partitions == 3) && !changed.matches_text());
 }
@@ -127,7 +132,7 @@ fn live_session_escapes_special_characters_and_rejects_invalid_faults() {
     };
     live.send_with("orders", &[("client.id".to_owned(), special_chars.to_owned())], &record)
         .expect("any string can be sent");
-    live.fault("cut=['b1',\n['b2']] # comment", Some("heal-after")).expect("the fault is valid");
+    live.fault("cut=['b1',\n['b2']] # comment", true).expect("the fault is valid");
     let scenario = live.scenario().expect("the session forms a valid scenario");
     assert_eq!(Scenario::read(&live.save(), "session").as_ref(), Ok(&scenario));
     let keys: Vec<_> = scenario
@@ -139,19 +144,22 @@ fn live_session_escapes_special_characters_and_rejects_invalid_faults() {
     assert_eq!((keys, scenario.faults.len()), (vec![Some(special_chars.as_bytes())], 1));
 
     assert_eq!(
-        live.inject(Document::from_entry("crash", special_chars), None)
-            .expect_err("the process is unknown")
-            .message,
+        live.inject(
+            FaultEntry { crash: Some(special_chars.into()), ..FaultEntry::default() },
+            false
+        )
+        .expect_err("the process is unknown")
+        .message,
         format!("unknown process `{special_chars}`")
     );
     for (fault, start) in [
         ("crash = \"b9\"", "crash = \"b9\": unknown process `b9`"),
         ("crash = b1", "fault:1:9: invalid TOML"),
         ("crash = \"b1\"\nat = \"1s\"", "fault: `at` cannot be set"),
-        ("crash = \"b1\"\n[[faults]]\ncrash = \"b2\"", "fault: a fault can contain only keys"),
-        ("[cluster]", "fault: a fault can contain only keys"),
+        ("crash = \"b1\"\n[[faults]]\ncrash = \"b2\"", "fault:2:3: unknown key `faults`"),
+        ("[cluster]", "fault:1:1: invalid TOML"),
     ] {
-        let error = live.fault(fault, None).expect_err("the fault is invalid").to_string();
+        let error = live.fault(fault, false).expect_err("the fault is invalid").to_string();
         assert!(error.starts_with(start), "{error}");
     }
 }

@@ -69,7 +69,8 @@ fn added_or_overridden_setting_changes_no_other_value() {
     let scenario = varied(PRODUCERS);
     let extended = varied(&PRODUCERS.replace("retries", "'linger.ms' = [1, 2]\nretries"));
     let overridden = with_setting(&scenario, "producer.a.retries", "7");
-    let saved = overridden.with_settings_in_text().expect("the setting is valid");
+    let saved = overridden.value_with_settings().expect("the setting is valid");
+    let saved = Scenario::from_value(&saved, "saved.toml").expect("the keys are valid");
     for seed in 0..20 {
         let mut expected = values(&scenario, seed);
         let mut more = values(&extended, seed);
@@ -110,7 +111,7 @@ fn rejects_invalid_alternatives_at_their_location() {
         ("settings = { 'producer.a.retries' = [1, -1] }", "at least 0"),
         ("settings = { x = [{}, { y = [{}, { 'topic.t.segment.byte' = 1 }] }] }", "segment.bytes"),
         ("settings = { 'producer.a.retries' = [] }", "must not be empty"),
-        ("settings = { 'producer.z.retries' = [1] }", "names no table"),
+        ("settings = { 'producer.z.retries' = [1] }", "unknown producer `z`"),
         ("settings = { 'producer.a.count' = [2] }", "the same for every seed"),
         ("settings = { 'ssl.key.password' = ['x'] }", "the same for every seed"),
         ("settings = { producer.a.retries = [1] }", "a list of alternatives"),

@@ -58,7 +58,7 @@ fn saved_scenario(name: &str) -> Scenario {
 /// Returns the descriptions of the random faults, without their times.
 fn random_faults(outcome: &Outcome) -> Vec<&str> {
     let faults = outcome.summary.faults.iter().filter(|fault| fault.is_random);
-    faults.filter_map(|fault| Some(fault.text.split_once(' ')?.1)).collect()
+    faults.filter_map(|fault| Some(fault.text.split_once(", ")?.1)).collect()
 }
 
 fn count(outcome: &Outcome, event: &str) -> usize {

@@ -22,14 +22,9 @@ fn slow_messages_option_delays_up_to_six_message_types_per_seed() {
         let outcome = Trial::new(&scenario).run(seed);
         let faults = random_faults(&outcome);
         assert!((34..=46).contains(&faults.len()), "40 s had {} delays", faults.len());
-        // A description has the form `slow API up to DELAY SENDERS -> RECEIVERS, for DURATION`.
-        let kind_of = |fault: &&str| {
-            let words: Vec<&str> = fault.split(',').next().unwrap_or_default().split(' ').collect();
-            let ["slow", api, "up", "to", _, links @ ..] = words.as_slice() else {
-                panic!("{fault}")
-            };
-            format!("{api} {}", links.join(" "))
-        };
+        // A description starts with the API, the senders and the receivers.
+        let kind_of =
+            |fault: &&str| fault.split_once(" are delayed by up to ").expect(fault).0.to_owned();
         let kinds: BTreeSet<String> = faults.iter().map(kind_of).collect();
         assert_eq!(kinds.len(), 6, "{kinds:?}");
         all_kinds.extend(kinds);
@@ -78,27 +73,31 @@ fn about_two_thirds_of_random_faults_fire_within_20_ms_of_targeted_event() {
     for seed in 1..5 {
         let outcome = Trial::new(&scenario).run(seed);
         for event in outcome.events() {
-            let Fact::Fault(FaultFact::FaultDrawn { text, .. }) = &event.fact else { continue };
+            let Fact::Fault(FaultFact::FaultDrawn { description, .. }) = &event.fact else {
+                continue;
+            };
+            let origin = description.random.as_ref().expect("the fault is random");
+            let reason = origin.reason.as_deref().unwrap_or_default();
             for (class, names) in [
                 ("leader-change", &["BecameLeader"][..]),
                 ("isr-change", &["IsrProposed"]),
                 ("truncation", &["LogTruncated"]),
             ] {
-                if text.contains(&format!("after {class} at ")) {
+                if reason.starts_with(&format!("after {class} at ")) {
                     *classes.entry(class).or_default() += 1;
                     let causes = outcome
                         .events()
                         .iter()
                         .filter(|cause| names.contains(&cause.fact.name()) && cause.at < event.at);
                     let mut causes =
-                        causes.filter(|cause| text.contains(&format!(" at {},", cause.process)));
+                        causes.filter(|cause| reason.ends_with(&format!(" at {}", cause.process)));
                     assert!(
                         causes.any(|cause| event.at.since(cause.at) <= Duration::from_millis(20)),
-                        "{text}"
+                        "{description}"
                     );
                 }
             }
-            total += usize::from(!text.contains(" slow "));
+            total += usize::from(origin.kind != "slow");
         }
     }
     // The share is below two thirds, because some faults are still waiting for their event when the

@@ -1,6 +1,6 @@
 //! Tests that the recovery phase decides every run, and that it changes nothing before it.
 
-use tribunal::event::{Fact, FaultFact, LogFact};
+use tribunal::event::{Fact, FaultAction, FaultFact, LogFact};
 use tribunal::sim::host::{RunOptions, Session};
 use tribunal::trace::Trace;
 use tribunal::trace::fingerprint::RunDigest;
@@ -216,8 +216,8 @@ fn some_seeds_of_a_search_recover_without_a_process() {
         let events = (0..16).flat_map(|seed| phase_events(&scenario, seed));
         events
             .filter(|it| {
-                matches!(&it.fact, Fact::Fault(FaultFact::FaultDrawn { fault: OUTAGE_FAULT, text })
-                    if text.contains(" crash ") || text.contains(" cut "))
+                matches!(&it.fact, Fact::Fault(FaultFact::FaultDrawn { fault: OUTAGE_FAULT, description })
+                    if matches!(description.action, FaultAction::Crash | FaultAction::Cut { .. }))
             })
             .count()
     };

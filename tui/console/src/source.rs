@@ -11,7 +11,7 @@ use tribunal_core::ids::Step;
 use tribunal_core::internal::{scenario_for, trace_scenario};
 use tribunal_core::live::RecordingExtent;
 use tribunal_core::live::replay::{Replay, SessionError, SessionFile, is_session_file};
-use tribunal_core::scenario::{self, Scenario, ScenarioFile, ScenarioKind};
+use tribunal_core::scenario::{self, Scenario, ScenarioKind, ScenarioText};
 use tribunal_core::sim::inputs::WorldInput;
 use tribunal_core::trace::internal::run_options::{CHOOSE, FAULT, RANDOMNESS, SEED, SET};
 use tribunal_core::trace::internal::{CommandLine, RunReference, Verb, parse_seed, parse_setting};
@@ -148,7 +148,7 @@ pub fn find(name: &str) -> Result<Scenario, Problem> {
 }
 
 /// Returns the text of a scenario file or a built-in scenario.
-pub fn find_file(name: &str) -> Result<ScenarioFile, Problem> {
+pub fn find_file(name: &str) -> Result<ScenarioText, Problem> {
     if is_trace(Path::new(name)) {
         if is_session_file(Path::new(name)) {
             let help = "use `tribunal replay` to rerun a session; `watch`, `explain` and `check` \
@@ -163,13 +163,13 @@ pub fn find_file(name: &str) -> Result<ScenarioFile, Problem> {
         return Err(Problem::with_help(format!("{name} is a trace, not a scenario"), help));
     }
     if Path::new(name).exists() {
-        return Ok(ScenarioFile::load(Path::new(name))?);
+        return Ok(ScenarioText::load(Path::new(name))?);
     }
     if let Some((name, text)) = crate::catalog::builtin(name) {
-        return Ok(ScenarioFile { name: format!("{name}.toml"), text: text.to_owned() });
+        return Ok(ScenarioText { name: format!("{name}.toml"), text: text.to_owned() });
     }
     if name.contains('/') || name.ends_with(".toml") {
-        return Ok(ScenarioFile::load(Path::new(name))?);
+        return Ok(ScenarioText::load(Path::new(name))?);
     }
     Err(Problem::with_help(
         format!("there is no scenario or file named `{name}`"),
@@ -376,11 +376,8 @@ pub fn setting(text: &str) -> Result<(String, String), String> {
 /// files.
 fn fault(text: &str) -> Result<String, std::convert::Infallible> {
     let hidden = scenario::without_passwords(format!("fault = {{{text}}}"));
-    Ok(hidden
-        .strip_prefix("fault = {")
-        .and_then(|keys| keys.strip_suffix('}'))
-        .unwrap_or(text)
-        .to_owned())
+    let keys = hidden.trim_end().strip_prefix("fault = {").and_then(|keys| keys.strip_suffix('}'));
+    Ok(keys.unwrap_or(&hidden).trim().to_owned())
 }
 
 /// Returns the records that match the argument of `--follow`.

@@ -8,11 +8,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tribunal_core::config::{GroupProtocol, Value as _};
+use tribunal_core::config::{GroupProtocol, Profile, Value as _};
 use tribunal_core::event::Acks;
 use tribunal_core::ids::{BrokerSet, ProcessId};
+use tribunal_core::scenario::file::{ConsumerEntry, LoadTable, ProducerEntry, Seed, Word};
 use tribunal_core::scenario::internal::Effect;
-use tribunal_core::scenario::{Document, Literal, Load, Scenario, ScenarioError};
+use tribunal_core::scenario::{Load, Scenario, ScenarioError, ScenarioFile};
 use tribunal_core::time::{Duration, Instant};
 
 use crate::setting::{KIP_848, Setting};
@@ -29,10 +30,6 @@ pub(crate) const LOAD: &str = "load";
 const RATE_MAX: u64 = 1_000;
 const RECORDS_MAX: u64 = 200_000;
 const PARTITIONS_MAX: u32 = 200;
-/// The keys that describe or evaluate the original run, and that are therefore wrong after any
-/// action.
-const DROPPED_KEYS: [&str; 8] =
-    ["kind", "story", "fixed-by", "sources", "expect", "rules", "guide", "lesson"];
 
 #[derive(Clone, Debug)]
 pub(crate) struct Instance {
@@ -53,7 +50,7 @@ pub(crate) struct Instance {
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
     /// The scenario's keys, apart from its duration and its spare brokers.
-    pub values: Document,
+    pub values: ScenarioFile,
     /// The scenario that the session runs, with its `[[vary]]` settings selected.
     pub scenario: Arc<Scenario>,
     pub seed: u64,
@@ -74,12 +71,6 @@ pub(crate) struct Plan {
     duration: Duration,
     /// The latest time from which the run is shown.
     pub setup_end: Instant,
-}
-
-/// Formats a time for a scenario.
-pub(crate) fn time_value(at: Instant) -> Literal {
-    let fraction = format!(".{:06}", at.0 % 1_000_000);
-    format!("{}{}s", at.0 / 1_000_000, fraction.trim_end_matches('0').trim_end_matches('.')).into()
 }
 
 pub(crate) fn error_text(error: &ScenarioError) -> String {
@@ -104,9 +95,20 @@ impl Plan {
             .into_iter()
             .find(|name| scenario.topics.iter().any(|topic| topic.name == **name))
             .cloned();
-        let mut values = original.document_with_settings().map_err(|error| error_text(&error))?;
-        values.retain(|key| !DROPPED_KEYS.contains(&key));
-        values.set("name", "playground");
+        let values = ScenarioFile {
+            name: "playground".to_owned(),
+            seed: Some(Seed(seed)),
+            // These keys describe or evaluate the original run, so they are wrong after any action.
+            kind: None,
+            story: None,
+            fixed_by: None,
+            sources: Vec::new(),
+            expect: None,
+            rules: Vec::new(),
+            guide: Vec::new(),
+            lesson: None,
+            ..original.value_with_settings().map_err(|error| error_text(&error))?
+        };
         let cluster = &scenario.cluster;
         let used_spares = cluster.brokers - cluster.initial_brokers();
         // A spare broker would need a rack or a region, and a rolling restart would start it.
@@ -121,7 +123,7 @@ impl Plan {
         // With Kafka's timeouts, the default cluster needs four seconds to elect a controller and
         // to form its group.
         let is_slow_to_start =
-            original.name == "playground" && values.string("profile") == Some("kafka");
+            original.name == "playground" && values.profile == Some(Word(Profile::Kafka));
         let mut plan = Self {
             values,
             seed,
@@ -139,7 +141,9 @@ impl Plan {
         };
         // A load ends with its scenario by default, and the session is longer than the scenario.
         for (id, load) in plan.loads().collect::<Vec<_>>() {
-            plan.change_load(&id, "until", load.until);
+            if let Some(table) = plan.load_mut(&id) {
+                table.until = Some(load.until.into());
+            }
         }
         plan.rebuild()?;
         Ok(plan)
@@ -160,29 +164,18 @@ impl Plan {
     fn read(&self, end: Instant, spares: u16) -> Result<Scenario, String> {
         let mut values = self.values.clone();
         let end = end.max(Instant::ZERO.plus(self.duration));
-        values.set("duration", time_value(end));
+        values.duration = end.into();
         // A load that lasted for weeks would exceed the number of records that a scenario may have.
-        for index in 0..values.tables("producers").count() {
-            values.edit_table_at("producers", index, |producer| {
-                producer.edit_existing_table("load", |load| {
-                    let from = load
-                        .string("from")
-                        .and_then(|from| tribunal_core::scenario::read_time(from).ok())
-                        .unwrap_or_default();
-                    let until = Instant::ZERO.plus(from).plus(BUSY_TIME_MAX);
-                    if until < end {
-                        load.set_default("until", time_value(until));
-                    }
-                });
-            });
+        for load in values.producers.iter_mut().filter_map(|producer| producer.load.as_mut()) {
+            let until = load.from.unwrap_or_default().instant().plus(BUSY_TIME_MAX);
+            if until < end {
+                load.until.get_or_insert(until.into());
+            }
         }
         if spares > 0 {
-            values.edit_existing_table("cluster", |cluster| {
-                cluster.set("spare-brokers", i64::from(spares));
-            });
+            values.cluster.spare_brokers = Some(spares);
         }
-        Scenario::from_document(&values, self.seed, "playground.toml")
-            .map_err(|error| error_text(&error))
+        Scenario::from_value(&values, "playground.toml").map_err(|error| error_text(&error))
     }
 
     /// Returns the time at which the session ends at the latest.
@@ -229,19 +222,18 @@ impl Plan {
             .filter_map(|producer| Some((producer.setup.name.clone(), producer.load?)))
     }
 
-    /// Edits the table of the client with the given ID, if `list` has such a table.
-    pub fn edit_client(&mut self, list: &str, id: &str, edit: impl FnOnce(&mut Document)) {
-        let index = self.values.tables(list).position(|table| table.string("id") == Some(id));
-        if let Some(index) = index {
-            self.values.edit_table_at(list, index, edit);
-        }
+    /// Returns a producer's table, unless the producer shares a table that has a `count`.
+    pub fn producer_mut(&mut self, id: &str) -> Option<&mut ProducerEntry> {
+        self.values.producers.iter_mut().find(|producer| producer.id == id)
     }
 
-    /// Sets `from` or `until` in a producer's load.
-    pub fn change_load(&mut self, id: &str, key: &str, at: Instant) {
-        self.edit_client("producers", id, |producer| {
-            producer.edit_existing_table("load", |load| load.set(key, time_value(at)));
-        });
+    /// Returns a consumer's table, unless the consumer shares a table that has a `count`.
+    pub fn consumer_mut(&mut self, id: &str) -> Option<&mut ConsumerEntry> {
+        self.values.consumers.iter_mut().find(|consumer| consumer.id == id)
+    }
+
+    pub fn load_mut(&mut self, id: &str) -> Option<&mut LoadTable> {
+        self.producer_mut(id)?.load.as_mut()
     }
 }
 

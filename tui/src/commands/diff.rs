@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::{output, source};
-use tribunal_core::event::Event;
+use tribunal_core::event::{Event, RunFacts};
 use tribunal_core::trace::{Trace, diff, line::line};
 
 /// Print the first event at which two traces differ.
@@ -68,7 +68,8 @@ fn differing_inputs(left: &Trace, right: &Trace) -> Vec<String> {
     compare("version", a.version.clone(), b.version.clone());
     compare("seed", format!("{:#x}", a.seed), format!("{:#x}", b.seed));
     compare("settings", settings(&a.settings), settings(&b.settings));
-    compare("faults", a.faults.join("; "), b.faults.join("; "));
+    let faults = |run: &RunFacts| Vec::from_iter(run.faults.iter().map(ToString::to_string));
+    compare("faults", faults(a).join("; "), faults(b).join("; "));
     compare("pinned choices", a.pins.join("; "), b.pins.join("; "));
     differences
 }

@@ -4,10 +4,12 @@
 //! again, and only then continues. The servers that a step adds are off until that step.
 
 use tribunal_core::check::{Checks, Harm};
+use tribunal_core::config::Release;
 use tribunal_core::event::{ClientFact, Event, Fact, GroupId};
 use tribunal_core::ids::{BrokerId, ProcessId};
-use tribunal_core::scenario::internal::{Effect, NamedFault};
-use tribunal_core::scenario::{Document, Scenario};
+use tribunal_core::scenario::file::{FaultEntry, KafkaRelease, RollingUpgrade, ServerEntry, Time};
+use tribunal_core::scenario::internal::Effect;
+use tribunal_core::scenario::{Scenario, ScenarioFile};
 use tribunal_core::sim::host::{RunOptions, Session};
 use tribunal_core::sorted::SortedMap;
 use tribunal_core::time::{Duration, Instant};
@@ -52,7 +54,7 @@ pub(super) fn rehearse(transition: Transition<'_>, steps: &[Step]) -> Result<(),
 struct Rehearsal<'c> {
     transition: Transition<'c>,
     /// The configuration files as the operator has edited them so far.
-    table: Document,
+    file: ScenarioFile,
     scenario: Scenario,
     session: Session,
     checks: Checks,
@@ -87,8 +89,8 @@ impl Responses {
     }
 }
 
-fn parse(table: &Document) -> Result<Scenario, String> {
-    parse_scenario(table).map_err(|_| "the settings were invalid".to_owned())
+fn parse(file: &ScenarioFile) -> Result<Scenario, String> {
+    parse_scenario(file).map_err(|_| "the settings were invalid".to_owned())
 }
 
 /// Returns the longest time for which a client of this cluster may make no progress, including the
@@ -103,38 +105,38 @@ fn max_pause(cluster: &AuditedCluster) -> Duration {
 
 impl Transition<'_> {
     /// Returns the scenario of the cluster before the fix, with the new servers turned off.
-    fn with_spare_servers(self) -> Document {
+    fn with_spare_servers(self) -> ScenarioFile {
         let (old, new) = (&self.before.scenario.cluster, &self.after.scenario.cluster);
         let end = self.before.seconds(DURATION);
         let last_start = Duration(end.0 - self.before.seconds(1).0);
-        let mut table = self.before.with_load(&[], last_start, end);
+        let mut file = self.before.with_load(&[], last_start, end);
         let new_voters = if self.can_add_voters() { new.voters - old.voters } else { 0 };
         // The step that adds controllers first raises `kraft.version`. A run cannot change that
         // feature, so its quorum is dynamic from the start.
         if new_voters > 0 {
-            table.edit_table("variants", |variants| {
-                variants.set("voter-uuid", "on");
-                variants.set("voter-changes", "on");
+            for variant in ["voter-uuid", "voter-changes"] {
+                file.variants.insert(variant.to_owned(), "on".to_owned());
+            }
+        }
+        let cluster = &mut file.cluster;
+        // The racks of controllers matter only when a rack fails.
+        cluster.controller_racks = Some(Vec::new());
+        cluster.standby_controllers = Some(old.standbys + new_voters);
+        if new.brokers > old.brokers {
+            let racks = old.racks.iter().chain(new.racks.iter().skip(old.racks.len()));
+            cluster.racks = racks.cloned().collect();
+            cluster.first_broker_id = None;
+            cluster.broker_ids = Some(new.broker_ids().map(|broker| broker.0).collect());
+            cluster.spare_brokers = Some(new.brokers - old.brokers);
+        }
+        for controller in self.new_controllers(new_voters) {
+            file.servers.push(ServerEntry {
+                id: controller.to_string(),
+                start: Some(Time(last_start)),
+                ..ServerEntry::default()
             });
         }
-        table.edit_table("cluster", |cluster| {
-            // The racks of controllers matter only when a rack fails.
-            cluster.remove("controller-racks");
-            cluster.set("standby-controllers", i64::from(old.standbys + new_voters));
-            if new.brokers > old.brokers {
-                let racks = old.racks.iter().chain(new.racks.iter().skip(old.racks.len()));
-                cluster.set_list("racks", racks.cloned().collect());
-                cluster.remove("first-broker-id");
-                let ids = new.broker_ids().map(|broker| i64::from(broker.0));
-                cluster.set("broker-ids", Vec::from_iter(ids));
-                cluster.set("spare-brokers", i64::from(new.brokers - old.brokers));
-            }
-        });
-        let standbys = self.new_controllers(new_voters).map(|controller| {
-            Document::from_entry("id", controller.to_string()).with("start", last_start)
-        });
-        table.append("servers", standbys);
-        table
+        file
     }
 
     fn new_controllers(self, count: u16) -> impl Iterator<Item = ProcessId> + use<> {
@@ -147,14 +149,14 @@ impl Transition<'_> {
 impl<'c> Rehearsal<'c> {
     /// Runs the cluster until its clients are in a steady state.
     fn start(transition: Transition<'c>) -> Result<Self, String> {
-        let table = transition.with_spare_servers();
-        let scenario = parse(&table)?;
+        let file = transition.with_spare_servers();
+        let scenario = parse(&file)?;
         let mut checks = checks_for(&scenario);
         checks.enable_client_summary();
         let mut rehearsal = Self {
             transition,
             session: Session::new(&scenario, &RunOptions::from_seed(scenario.seed)),
-            table,
+            file,
             scenario,
             checks,
             responses: Responses::default(),
@@ -183,13 +185,15 @@ impl<'c> Rehearsal<'c> {
                 self.restart_servers(None)?;
             }
             Step::MoveToRacks => {
-                let racks = self.transition.after.scenario.cluster.racks.clone();
-                self.table.edit_table("cluster", |cluster| cluster.set_list("racks", racks));
+                self.file.cluster.racks.clone_from(&self.transition.after.scenario.cluster.racks);
                 self.edit_files(&[])?;
                 self.restart_servers(None)?;
             }
             Step::SpreadReplicas => self.spread_replicas()?,
-            Step::Upgrade(release) => self.restart_servers(Some(release))?,
+            Step::Upgrade(release) => {
+                let release = Release::from_name(release).expect("a fix names a known release");
+                self.restart_servers(Some(release))?;
+            }
             Step::AddControllers(count) => {
                 for controller in self.transition.new_controllers(*count) {
                     self.start_servers([controller])?;
@@ -273,16 +277,16 @@ impl<'c> Rehearsal<'c> {
     }
 
     /// Starts an operator's action now. The scenario format describes such actions as faults.
-    fn act(&mut self, action: Document) -> Applied {
+    fn act(&mut self, action: FaultEntry) -> Applied {
         let now = self.session.world().now().since(Instant::ZERO);
-        let fault = self.scenario.read_fault(&action.with("at", now));
+        let fault = self.scenario.read_fault(&action.at(now));
         self.session.world_mut().inject(fault.map_err(|error| error.message)?);
         Ok(())
     }
 
     fn admin(&mut self, command: String) -> Applied {
         self.responses.admin = None;
-        self.act(Document::from_entry("admin", command))?;
+        self.act(FaultEntry { admin: Some(command), ..FaultEntry::default() })?;
         self.advance(self.seconds(1));
         if self.responses.admin.is_none() {
             self.wait_until(|rehearsal| rehearsal.responses.admin.is_some())?;
@@ -293,33 +297,33 @@ impl<'c> Rehearsal<'c> {
     /// Changes the configuration files, which a process reads at its next start.
     fn edit_files(&mut self, changes: &[Change]) -> Applied {
         for (key, value) in changes.iter().map(Change::setting) {
-            overrides::apply(&mut self.table, &key, &value)
+            overrides::apply(&mut self.file, &key, &value)
                 .map_err(|_| format!("the setting {key} was invalid"))?;
         }
-        self.scenario = parse(&self.table)?;
+        self.scenario = parse(&self.file)?;
         self.session.world_mut().adopt(&self.scenario, self.scenario.seed);
         Ok(())
     }
 
     fn start_servers(&mut self, servers: impl IntoIterator<Item = ProcessId>) -> Applied {
         for server in servers {
-            self.act(NamedFault::on(Effect::Restart, server.to_string()).into_keys())?;
+            self.act(FaultEntry::on(&Effect::Restart, server.to_string()))?;
         }
         self.wait_until(Self::is_healthy)
     }
 
     /// Restarts the running servers one at a time, optionally with another release.
-    fn restart_servers(&mut self, release: Option<&str>) -> Applied {
+    fn restart_servers(&mut self, release: Option<Release>) -> Applied {
         let running = self.session.world().processes().filter(|(_, is_up)| *is_up);
         let servers = running.filter(|(process, _)| !matches!(process, ProcessId::Client(_)));
         let downtime = self.max_pause.plus(self.seconds(MARGIN));
         for server in Vec::from_iter(servers.map(|(server, _)| server.to_string())) {
-            self.act(NamedFault::on(Effect::ShutDown, &server).lasting(downtime).into_keys())?;
+            self.act(FaultEntry::on(&Effect::ShutDown, server.as_str()).lasting(downtime))?;
             self.wait_until(Self::is_healthy)?;
             // A simulated upgrade takes no time, so it follows a restart that does.
             if let Some(release) = release {
-                let upgrade = Document::from_entry("to", release).with("of", vec![server]);
-                self.act(Document::from_entry("rolling-upgrade", upgrade))?;
+                let upgrade = RollingUpgrade { to: KafkaRelease(release), of: Some(server.into()) };
+                self.act(FaultEntry { rolling_upgrade: Some(upgrade), ..FaultEntry::default() })?;
                 self.wait_until(Self::is_healthy)?;
             }
         }
@@ -336,7 +340,7 @@ impl<'c> Rehearsal<'c> {
             let own = changes.iter().map(|change| change.clone().on(&renamed(change, id)));
             self.edit_files(&Vec::from_iter(own))?;
             for (name, effect) in instances {
-                self.act(NamedFault::on(effect, name).lasting(self.seconds(1)).into_keys())?;
+                self.act(FaultEntry::on(&effect, name).lasting(self.seconds(1)))?;
                 self.watch(self.max_pause)?;
             }
         }

@@ -8,15 +8,17 @@ use tribunal_console::problem::Problem;
 use tribunal_core::config::{Owner, Release};
 use tribunal_core::event::counted;
 use tribunal_core::ids::{BrokerId, BrokerSet};
+use tribunal_core::scenario::file::{ClusterTable, KafkaRelease, ServerEntry};
 use tribunal_core::sorted::{SortedMap, SortedSet};
 
 use self::effective::{Dynamic, Effective};
+use super::draft::Draft;
 use super::inventory::{Inventory, Location, ServerFile};
 use super::notes::Notes;
 use super::servers::{self, Broker, Nodes};
 use super::settings::weakest::default_value;
-use super::settings::{self, Setting, Settings, quoted};
-use super::{Gap, ImportOptions};
+use super::settings::{self, Setting, Settings};
+use super::{Gap, ImportOptions, narrowed};
 
 /// The most voters that a scenario can have.
 const VOTERS_MAX: usize = 7;
@@ -483,64 +485,68 @@ impl ImportedCluster {
         }
     }
 
-    pub fn to_toml(&self) -> String {
-        let list = |items: Vec<String>| format!("[{}]", items.join(", "));
-        let ids: Vec<u32> = self.brokers.values().map(|broker| broker.id).collect();
-        let mut text = format!("[cluster]\nbrokers = {}\n", ids.len());
-        match ids.first() {
-            Some(first) if !ids.iter().copied().eq((*first..).take(ids.len())) => {
-                text += &format!("broker-ids = {ids:?}\n");
-            }
-            Some(first) if *first != 1 => text += &format!("first-broker-id = {first}\n"),
-            _ => {}
-        }
-        text += &format!("controllers = {}\n", self.controllers);
-        if self.is_combined {
-            text += "combined = true                        # the first brokers are also the \
-                     controllers\n";
-        }
-        let racks =
-            self.brokers.values().filter_map(|broker| broker.rack.as_ref()).collect::<Vec<_>>();
-        for (key, racks) in
-            [("racks", racks), ("controller-racks", self.controller_racks.iter().collect())]
-        {
-            if !racks.is_empty() {
-                text += &format!(
-                    "{key} = {}\n",
-                    list(racks.into_iter().map(|rack| quoted(rack)).collect())
+    pub fn add_to(&self, draft: &mut Draft) {
+        draft.file.cluster = self.to_table();
+        draft.comment("cluster.combined", "The first brokers are also the controllers.");
+        draft.comment("cluster.config", "The settings that differ from Kafka's defaults.");
+        if self.is_static_quorum {
+            set_variants(
+                draft,
+                ["voter-uuid", "voter-changes"],
+                "off",
+                "The quorum is static, so a controller can vote after it has lost its disk.",
+            );
+            if self.zookeeper.is_some() {
+                set_variants(
+                    draft,
+                    ["unclean-election", "leader-balancing"],
+                    "on",
+                    "A ZooKeeper cluster has these features in every release.",
                 );
             }
         }
-        text.extend(self.release.map(|release| format!("kafka = \"{release}\"\n")));
-        let mut shared = self.settings.clone();
-        settings::without_defaults(Owner::Broker, &mut shared);
-        if !shared.is_empty() {
-            text += &format!(
-                "\n# The settings that differ from Kafka's defaults.\n[cluster.config]\n{}\n",
-                settings::assignments(&shared).join("\n")
-            );
-        }
-        if self.is_static_quorum {
-            text += "\n[variants]\n\
-                     # The quorum is static, so a controller can vote after it has lost its disk.\n\
-                     voter-uuid = \"off\"\nvoter-changes = \"off\"\n";
-            if self.zookeeper.is_some() {
-                text += "# A ZooKeeper cluster has these features in every release.\n\
-                         unclean-election = \"on\"\nleader-balancing = \"on\"\n";
+        for broker in self.brokers.values() {
+            if broker.release.is_some() || !broker.settings.is_empty() {
+                draft.file.servers.push(ServerEntry {
+                    id: format!("b{}", broker.id),
+                    kafka: broker.release.map(KafkaRelease),
+                    config: settings::to_config(&broker.settings),
+                    ..ServerEntry::default()
+                });
             }
         }
-        for broker in self
-            .brokers
-            .values()
-            .filter(|broker| broker.release.is_some() || !broker.settings.is_empty())
-        {
-            text += &format!("\n[[servers]]\nid = \"b{}\"\n", broker.id);
-            text.extend(broker.release.map(|release| format!("kafka = \"{release}\"\n")));
-            text += &settings::config_line(&broker.settings);
-        }
         for (name, release) in &self.controller_releases {
-            text += &format!("\n[[servers]]\nid = \"{name}\"\nkafka = \"{release}\"\n");
+            draft.file.servers.push(ServerEntry {
+                id: name.clone(),
+                kafka: Some(KafkaRelease(*release)),
+                ..ServerEntry::default()
+            });
         }
-        text
     }
+
+    fn to_table(&self) -> ClusterTable {
+        let ids: Vec<u16> = self.brokers.values().map(|broker| narrowed(broker.id)).collect();
+        let is_consecutive = ids.is_sorted_by(|id, next| id.checked_add(1) == Some(*next));
+        let mut shared = self.settings.clone();
+        settings::without_defaults(Owner::Broker, &mut shared);
+        ClusterTable {
+            brokers: narrowed(ids.len()),
+            first_broker_id: ids.first().copied().filter(|first| is_consecutive && *first != 1),
+            broker_ids: (!is_consecutive).then_some(ids),
+            controllers: Some(narrowed(self.controllers)),
+            combined: self.is_combined.then_some(true),
+            racks: self.brokers.values().filter_map(|broker| broker.rack.clone()).collect(),
+            // Without this key, the dedicated controllers are spread over `racks`. The list is empty
+            // only if there are no such controllers or no racks.
+            controller_racks: Some(self.controller_racks.clone()).filter(|racks| !racks.is_empty()),
+            kafka: self.release.map(KafkaRelease),
+            config: settings::to_config(&shared),
+            ..ClusterTable::default()
+        }
+    }
+}
+
+fn set_variants(draft: &mut Draft, names: [&str; 2], value: &str, reason: &str) {
+    draft.file.variants.extend(names.map(|name| (name.to_owned(), value.to_owned())));
+    draft.comment(format!("variants.{}", names[0]), reason);
 }

@@ -7,7 +7,7 @@ use tribunal_console::problem::Problem;
 use tribunal_core::config::Owner;
 
 use crate::import::inventory::{
-    ClientFile, Entry, Inventory, LISTENER_BATCH, Location, ServerFile, last_entry,
+    ClientFile, Commit, Entry, Inventory, Location, ServerFile, last_entry,
 };
 use crate::import::notes::is_printable_key;
 
@@ -111,7 +111,7 @@ fn add(
         inventory.notes.assume(format!("{location}: a consumer without a group is skipped."));
         return;
     }
-    let commit = (is_spring && has("enable.auto.commit", "false")).then_some(LISTENER_BATCH);
+    let commit = (is_spring && has("enable.auto.commit", "false")).then_some(Commit::ListenerBatch);
     if commit.is_some() {
         inventory.notes.assume(format!("{}: the consumers are Spring listeners.", location.file));
     }

@@ -8,6 +8,7 @@ use tribunal_core::config::{
     BrokerConfig, ConfigError, ConsumerConfig, Owner, ProducerConfig, Profile, Release,
     TopicConfig, known,
 };
+use tribunal_core::scenario::file::{self, Config};
 use tribunal_core::sorted::{SortedMap, StableSort};
 
 use super::inventory::Entry;
@@ -341,27 +342,7 @@ pub(super) fn is_constant_default(owner: Owner, name: &str, value: &str) -> bool
         && keys.any(|key| key.name == name && key.kafka == value)
 }
 
-pub(super) fn quoted(text: &str) -> String {
-    // A JSON string is also a valid TOML string on one line, except that TOML forbids a raw DEL
-    // character.
-    serde_json::Value::from(text).to_string().replace('\u{7f}', "\\u007f")
-}
-
-/// Writes one `"key" = value` assignment for each setting.
-pub(super) fn assignments(settings: &Settings) -> Vec<String> {
-    let assignment = |Setting { entry: Entry { key, value, .. }, .. }: &Setting| {
-        let is_bare = value.parse::<i64>().is_ok_and(|number| number.to_string() == *value)
-            || value.parse::<bool>().is_ok();
-        format!("{} = {}", quoted(key), if is_bare { value.clone() } else { quoted(value) })
-    };
-    settings.values().map(assignment).collect()
-}
-
-/// Writes the `config` key of a table, or nothing if there are no settings.
-pub(super) fn config_line(settings: &Settings) -> String {
-    if settings.is_empty() {
-        String::new()
-    } else {
-        format!("config = {{ {} }}\n", assignments(settings).join(", "))
-    }
+/// Returns the settings as a `config` table, with the keys and the values that the files use.
+pub(super) fn to_config(settings: &Settings) -> Config {
+    file::config(settings.values().map(|Setting { entry, .. }| (&entry.key, &entry.value)))
 }

@@ -6,13 +6,15 @@ use tribunal_console::problem::Problem;
 use tribunal_core::config::Owner;
 use tribunal_core::event::counted;
 use tribunal_core::protocol::NewTopic;
+use tribunal_core::scenario::file::TopicEntry;
 use tribunal_core::sorted::SortedMap;
 
-use super::Gap;
 use super::cluster::{DEFAULT_FACTOR, ImportedCluster, MIN_ISR, internal_topics};
+use super::draft::Draft;
 use super::inventory::{Entry, Inventory, Location, TopicFile};
 use super::notes::Notes;
-use super::settings::{self, Settings, quoted};
+use super::settings::{self, Settings};
+use super::{Gap, narrowed};
 
 #[derive(Debug)]
 pub(super) struct ImportedTopic {
@@ -31,12 +33,28 @@ pub(super) struct ImportedTopic {
 }
 
 impl ImportedTopic {
+    fn to_entry(&self) -> TopicEntry {
+        let mut entry = TopicEntry {
+            name: self.name.clone(),
+            config: settings::to_config(&self.settings),
+            ..TopicEntry::default()
+        };
+        if self.assignment.is_empty() {
+            entry.partitions = Some(self.partitions);
+            entry.replication_factor = Some(narrowed(self.replication_factor));
+        } else {
+            let row = |replicas: &Vec<u32>| replicas.iter().copied().map(narrowed).collect();
+            entry.assignment = Some(self.assignment.iter().map(row).collect());
+        }
+        entry
+    }
+
     fn to_new_topic(&self) -> NewTopic {
         let settings = self.settings.iter();
         NewTopic {
             name: self.name.clone(),
             partitions: self.partitions,
-            replication_factor: u16::try_from(self.replication_factor).unwrap_or(u16::MAX),
+            replication_factor: narrowed(self.replication_factor),
             assignment: Vec::new(),
             config: settings.map(|(key, own)| ((*key).to_owned(), own.canonical.clone())).collect(),
         }
@@ -330,28 +348,15 @@ fn merge(
     })
 }
 
-pub(super) fn to_toml(topics: &[ImportedTopic]) -> String {
-    let table = |topic: &ImportedTopic| {
-        let others = (!topic.others.is_empty()).then(|| {
-            format!(
-                "# This topic also stands for {}.\n",
-                counted(topic.others.len(), "other topic")
-            )
-        });
-        let layout = if topic.assignment.is_empty() {
-            format!(
-                "partitions = {}\nreplication-factor = {}",
-                topic.partitions, topic.replication_factor
-            )
-        } else {
-            format!("assignment = {:?}", topic.assignment)
-        };
-        format!(
-            "\n{}[[topics]]\nname = {}\n{layout}\n{}",
-            others.unwrap_or_default(),
-            quoted(&topic.name),
-            settings::config_line(&topic.settings)
-        )
-    };
-    topics.iter().map(table).collect()
+pub(super) fn add_to(draft: &mut Draft, topics: &[ImportedTopic]) {
+    for (index, topic) in topics.iter().enumerate() {
+        draft.file.topics.push(topic.to_entry());
+        if !topic.others.is_empty() {
+            let others = counted(topic.others.len(), "other topic");
+            draft.comment(
+                format!("topics.{index}"),
+                format!("This topic also stands for {others}."),
+            );
+        }
+    }
 }

@@ -27,6 +27,7 @@ use super::network::message_type;
 use super::state::{AUDITOR, CONSUMER, CONTROLLER, Metadata, PRODUCERS, name};
 use super::violation::Violation;
 use crate::learn::lab::LogStage;
+use tribunal_core::event::FaultDescription;
 
 pub(super) const PARTITION: TopicPartition =
     TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
@@ -38,7 +39,7 @@ pub(super) struct EventLog {
     events: Vec<Event>,
     /// The causes of the events that are emitted next.
     trail: CausalContext,
-    faults: Vec<String>,
+    faults: Vec<Arc<FaultDescription>>,
     brokers: u16,
     /// The high watermark that each broker has reported most recently.
     high_watermarks: SortedMap<BrokerId, u64>,
@@ -81,8 +82,8 @@ impl EventLog {
         self.events.last().map_or(Step(0), |event| event.step)
     }
 
-    pub fn add_fault(&mut self, text: String) -> FaultIndex {
-        self.faults.push(text);
+    pub fn add_fault(&mut self, fault: FaultDescription) -> FaultIndex {
+        self.faults.push(Arc::new(fault));
         FaultIndex(u16::try_from(self.faults.len() - 1).expect("the number of faults is limited"))
     }
 

@@ -10,6 +10,7 @@ use super::controller::Controller;
 use super::network::{LinkFault, Network};
 use super::state::{CONTROLLER, PRODUCERS, State, name};
 use crate::learn::lab::{LabFault, LabFaultKind, LogStage, Target, Trigger};
+use tribunal_core::event::{FaultAction, FaultDescription, FaultStart, NamedTarget};
 
 /// The time that the cluster has to adapt to a fault or a repair, in milliseconds.
 const RECOVERY_TIME: u64 = 1_200;
@@ -304,19 +305,24 @@ fn resolve(target: Target, subject: Option<BrokerId>, state: &State<'_>) -> Vec<
     selected.into_iter().map(BrokerId::process).chain(controller).collect()
 }
 
-/// Describes a fault in the notation that traces use.
-fn describe(fault: LabFault, now: u64, targets: &[ProcessId], peers: &[ProcessId]) -> String {
+fn describe(
+    fault: LabFault,
+    now: u64,
+    targets: &[ProcessId],
+    peers: &[ProcessId],
+) -> FaultDescription {
     let [targets, peers] = [targets, peers]
-        .map(|list| list.iter().map(|process| name(*process)).collect::<Vec<_>>().join(","));
-    let length = Duration::from_millis(fault.length);
-    let action = match fault.kind {
-        LabFaultKind::PowerOff | LabFaultKind::TornWrite => {
-            format!("power off {targets}, restart after {length}")
+        .map(|list| list.iter().map(|process| NamedTarget::Name(name(*process))).collect());
+    let length = Some(Duration::from_millis(fault.length));
+    let (action, lasts) = match fault.kind {
+        LabFaultKind::PowerOff | LabFaultKind::TornWrite => (FaultAction::PowerOff, length),
+        LabFaultKind::Cut => (FaultAction::Cut { one_way: false, flap: None }, length),
+        LabFaultKind::Drop => (FaultAction::Cut { one_way: true, flap: None }, length),
+        LabFaultKind::Delay => {
+            (FaultAction::Delay { only: None, by: Duration::ZERO, up_to: length }, None)
         }
-        LabFaultKind::Cut => format!("cut {targets} | {peers}, heal after {length}"),
-        LabFaultKind::Drop => format!("cut {targets} -> {peers}, heal after {length}"),
-        LabFaultKind::Delay => format!("delay {targets} -> {peers} by 0s to {length}"),
-        LabFaultKind::Destroy => format!("replace the disk of {targets}"),
+        LabFaultKind::Destroy => (FaultAction::ReplaceDisk, None),
     };
-    format!("{} {action}", Instant(now * 1_000))
+    let start = FaultStart::At(Instant(now * 1_000));
+    FaultDescription { start, action, targets, peers, lasts, random: None }
 }

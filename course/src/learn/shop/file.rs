@@ -6,17 +6,16 @@
 //! student could pass by removing all the orders.
 
 use tribunal_core::internal::scripted_trial;
-use tribunal_core::scenario::{Document, ScenarioError};
+use tribunal_core::scenario::ScenarioError;
 
 use super::skipped::with_skipped_solutions;
 use super::{Orders, ShopStage, append_section};
 use crate::learn::answer::AnswerSource;
 use crate::learn::exercise::{Exercise, read_scenario};
+use tribunal_core::scenario::file::{ConsumerEntry, ProducerEntry, ScenarioFile};
 
-/// The scenario arrays that `shop.toml` uses. Each tuple holds the array's name, the TOML key that
-/// identifies an entry, and the singular noun for an entry.
-const LISTS: [(&str, &str, &str); 3] =
-    [("topics", "name", "topic"), ("producers", "id", "producer"), ("consumers", "id", "consumer")];
+/// The scenario arrays that `shop.toml` uses, each with the key that identifies an entry.
+const LISTS: [(&str, &str); 3] = [("topics", "name"), ("producers", "id"), ("consumers", "id")];
 
 /// The faults for the run that summarizes the student's shop project: a broker crash and a consumer
 /// crash.
@@ -64,17 +63,25 @@ pub fn run_summary(
 /// file. Returns `None` if no section is missing or the file is not valid TOML.
 #[must_use]
 pub fn append_missing_sections(text: &str, stage: &ShopStage) -> Option<String> {
-    let student = Document::parse_values(text, "shop.toml").ok()?;
+    let student = entry_names(text)?;
     let is_missing = |part: &&String| {
-        let part = Document::parse_values(part, "shop.toml").unwrap_or_default();
-        !LISTS.iter().any(|(list, key, _)| {
-            part.names(list, key).iter().any(|name| student.names(list, key).contains(name))
-        })
+        entry_names(part).into_iter().flatten().all(|name| !student.contains(&name))
     };
     let missing: Vec<_> = stage.parts.iter().filter(is_missing).collect();
     (!missing.is_empty()).then(|| {
         missing.into_iter().fold(text.to_owned(), |file, part| append_section(&file, part))
     })
+}
+
+/// Returns the list and the name of each entry in a text that need not be a whole scenario.
+fn entry_names(text: &str) -> Option<Vec<(&'static str, toml::Value)>> {
+    let file: toml::Table = text.parse().ok()?;
+    let mut names = Vec::new();
+    for (list, key) in LISTS {
+        let entries = file.get(list).and_then(toml::Value::as_array).into_iter().flatten();
+        names.extend(entries.filter_map(|entry| Some((list, entry.get(key)?.clone()))));
+    }
+    Some(names)
 }
 
 /// Merges the student's choices into the exercise's own scenario. If `require_all` is set, every
@@ -85,36 +92,43 @@ fn compose(
     text: &str,
     require_all: bool,
 ) -> Result<String, ScenarioError> {
-    let base = exercise.map_or("", |exercise| exercise.starter.as_str());
     let revision = exercise.and_then(|exercise| exercise.revision);
-    // Run the scenario parser first, because its errors include a location.
-    read_scenario(text, file, revision)?;
+    let student = read_scenario(text, file, revision)?.value()?;
     let source = AnswerSource { file, text };
-    let (mut scenario, student) =
-        (Document::parse_values(base, file)?, Document::parse_values(text, file)?);
-    for (list, key, description) in LISTS {
-        let mut chosen = Vec::new();
-        for template in scenario.tables(list) {
-            let name = template.string(key).unwrap_or_default();
-            match student.find_table(list, key, name) {
-                // Use the student's topic definition unchanged.
-                Some(entry) if list == "topics" => chosen.push(entry),
-                Some(entry) => chosen.push(client(&template, &entry)),
-                None if require_all => {
-                    let help = "run `tribunal learn reset` to start over; your current file is \
-                                kept as a backup";
-                    return Err(source.error(
-                        &(0..0),
-                        format!("the {description} `{name}` is missing from your shop file"),
-                        help,
-                    ));
-                }
-                None => {}
-            }
-        }
-        scenario.set(list, chosen);
+    let mut scenario = match exercise {
+        Some(exercise) => read_scenario(&exercise.starter, file, revision)?.value()?,
+        None => ScenarioFile::default(),
+    };
+    let missing = [
+        merge("topic", &mut scenario.topics, &student.topics, |it| &it.name, Clone::clone_from),
+        merge(
+            "producer",
+            &mut scenario.producers,
+            &student.producers,
+            |it| &it.id,
+            choose_producer,
+        ),
+        merge(
+            "consumer",
+            &mut scenario.consumers,
+            &student.consumers,
+            |it| &it.id,
+            choose_consumer,
+        ),
+    ];
+    if let Some(missing) = missing.into_iter().flatten().next().filter(|_| require_all) {
+        let help =
+            "run `tribunal learn reset` to start over; your current file is kept as a backup";
+        return Err(source.error(
+            &(0..0),
+            format!("{missing} is missing from your shop file"),
+            help,
+        ));
     }
-    let composed = scenario.sorted_text();
+    // A stored exercise is read with the defaults of its starter's edition.
+    let starter = exercise.and_then(|exercise| exercise.starter.parse::<toml::Table>().ok());
+    scenario.edition = starter.and_then(|mut keys| keys.remove("edition")?.try_into().ok());
+    let composed = scenario.to_toml();
     // The student never sees the composed text, so an error points to the same line in the
     // student's file, if there is one.
     read_scenario(&composed, file, revision).map_err(|error| {
@@ -128,19 +142,38 @@ fn compose(
     Ok(composed)
 }
 
-/// Returns the exercise's client definition with the student's choices applied.
-fn client(template: &Document, student: &Document) -> Document {
-    let mut client = template.clone();
-    client.copy_keys(student, &["config", "from"]);
-    if let Some(student) = student.table("processing") {
-        client.edit_existing_table("processing", |processing| {
-            processing.copy_keys(&student, &["commit"]);
-            if let Some(student) = student.table("writes") {
-                processing.edit_existing_table("writes", |writes| {
-                    writes.copy_keys(&student, &["config"]);
-                });
-            }
-        });
+/// Applies the student's choices to the exercise's entries, and removes those that the student lacks.
+/// Returns a description of the first removed entry.
+fn merge<T>(
+    noun: &str,
+    entries: &mut Vec<T>,
+    chosen: &[T],
+    name: fn(&T) -> &String,
+    choose: fn(&mut T, &T),
+) -> Option<String> {
+    let mut missing = None;
+    entries.retain_mut(|entry| {
+        let choice = chosen.iter().find(|it| name(it) == name(entry));
+        match choice {
+            Some(choice) => choose(entry, choice),
+            None => _ = missing.get_or_insert(format!("the {noun} `{}`", name(entry))),
+        }
+        choice.is_some()
+    });
+    missing
+}
+
+fn choose_producer(producer: &mut ProducerEntry, student: &ProducerEntry) {
+    producer.config.clone_from(&student.config);
+}
+
+fn choose_consumer(consumer: &mut ConsumerEntry, student: &ConsumerEntry) {
+    consumer.config.clone_from(&student.config);
+    consumer.from = student.from.clone();
+    if let (Some(processing), Some(student)) = (&mut consumer.processing, &student.processing) {
+        processing.commit = student.commit;
+        if let (Some(writes), Some(student)) = (&mut processing.writes, &student.writes) {
+            writes.config.clone_from(&student.config);
+        }
     }
-    client
 }

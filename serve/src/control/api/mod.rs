@@ -117,7 +117,7 @@ impl ApiRequest {
                 )]))
             }
             Self::Wait { until, .. } => control.check(live, &until.parse()?).map(done),
-            Self::Fault { fault } => Ok(json!(control.inject(live, fault::document(&fault)?)?)),
+            Self::Fault { fault } => Ok(json!(control.inject(live, fault::entry(fault)?)?)),
             Self::Heal { id } => control.heal(live, id).map(done),
             Self::Outage { name, topic, optional } => {
                 let mut spec: OutageSpec = name.parse()?;

@@ -5,13 +5,14 @@ use tribunal_core::error::ErrorCode;
 use tribunal_core::event::ApiKey;
 use tribunal_core::ids::ProcessId;
 use tribunal_core::live::Live;
-use tribunal_core::scenario::internal::{Effect, NamedFault};
+use tribunal_core::scenario::internal::Effect;
 use tribunal_core::scenario::{ResponseFault, ResponseFaultEffect};
 use tribunal_core::time::{Duration, Instant};
 
 use super::{Outage, OutageSpec, ProtocolEvent};
 use crate::control::{ClusterControl, session_timeout};
 use crate::host::pending_outages::{Hit, PendingOutage};
+use tribunal_core::scenario::file::FaultEntry;
 
 const BROKER_DOWNTIME: Duration = Duration::from_secs(1);
 const INSTANCE_DOWNTIME: Duration = Duration::from_secs(2);
@@ -133,7 +134,7 @@ impl ClusterControl {
                     self.add_instance(live, application).err().map(Into::into)
                 }
                 _ => {
-                    let keys = self.fault_for(&spec, &hit, &victim, live).into_keys();
+                    let keys = self.fault_for(&spec, &hit, &victim, live);
                     let injected = self.inject_without_waiting(live, keys);
                     fault = injected.as_ref().ok().map(|(id, _)| *id);
                     injected
@@ -163,7 +164,7 @@ impl ClusterControl {
         Some((supervisor.instances.get(index)?.name.clone(), supervisor.application_of(index)?))
     }
 
-    fn fault_for(&self, spec: &OutageSpec, hit: &Hit, victim: &str, live: &Live) -> NamedFault {
+    fn fault_for(&self, spec: &OutageSpec, hit: &Hit, victim: &str, live: &Live) -> FaultEntry {
         let broker = hit.broker.process();
         let response = |harm, times| {
             let topic = hit
@@ -180,7 +181,7 @@ impl ClusterControl {
                 from: 1,
                 times: Some(times),
             };
-            NamedFault::new(Effect::Response { response })
+            FaultEntry::new(&Effect::Response { response })
         };
         let reject = |code, times| response(ResponseFaultEffect::Refuse(code), times);
         let lasts = |default: Duration| spec.duration.unwrap_or(default);
@@ -194,12 +195,12 @@ impl ClusterControl {
         };
         match spec.outage {
             Outage::LeaderCrash | Outage::CoordinatorCrash => {
-                NamedFault::on(Effect::Crash, broker.to_string()).lasting(lasts(BROKER_DOWNTIME))
+                FaultEntry::on(&Effect::Crash, broker.to_string()).lasting(lasts(BROKER_DOWNTIME))
             }
             Outage::IsolatedLeader => {
                 let others = servers(&|server| server != broker);
                 // The controller checks for expired sessions only periodically.
-                NamedFault::between(Effect::PARTITION, broker.to_string(), others)
+                FaultEntry::between(&Effect::PARTITION, broker.to_string(), others)
                     .lasting(lasts(Duration(session_timeout(live).0 * 3 / 2)))
             }
             Outage::LostResponse => response(ResponseFaultEffect::Drop, 1),
@@ -216,18 +217,18 @@ impl ClusterControl {
             }
             Outage::RepeatedRebalances => reject(ErrorCode::FencedMemberEpoch, 3),
             Outage::AbortedTransaction => reject(ErrorCode::TransactionAbortable, 1),
-            Outage::ClusterDown => NamedFault::on(
-                Effect::Crash,
+            Outage::ClusterDown => FaultEntry::on(
+                &Effect::Crash,
                 servers(&|server| matches!(server, ProcessId::Broker(_))),
             )
             .lasting(lasts(group_timeout.max(DEFAULT_SESSION_TIMEOUT).plus(TIMEOUT_MARGIN))),
             Outage::ApplicationKilled => {
-                NamedFault::on(Effect::Crash, victim).lasting(lasts(INSTANCE_DOWNTIME))
+                FaultEntry::on(&Effect::Crash, victim).lasting(lasts(INSTANCE_DOWNTIME))
             }
             Outage::ApplicationStopped => {
-                NamedFault::on(Effect::ShutDown, victim).lasting(lasts(INSTANCE_DOWNTIME))
+                FaultEntry::on(&Effect::ShutDown, victim).lasting(lasts(INSTANCE_DOWNTIME))
             }
-            Outage::ApplicationPaused => NamedFault::on(Effect::Pause, victim)
+            Outage::ApplicationPaused => FaultEntry::on(&Effect::Pause, victim)
                 .lasting(lasts(group_timeout.plus(TIMEOUT_MARGIN))),
             Outage::InstanceJoins => unreachable!("a new instance is not a fault of the simulator"),
         }

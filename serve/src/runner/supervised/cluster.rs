@@ -4,7 +4,7 @@ use tribunal_core::ids::ProcessId;
 use tribunal_core::live::external_clients::Gateway;
 use tribunal_core::live::{ClusterDefinition, Live};
 use tribunal_core::scenario::internal::{Effect, Selector};
-use tribunal_core::scenario::{Document, Role, Scenario, ScenarioError};
+use tribunal_core::scenario::{Role, Scenario, ScenarioError};
 use tribunal_core::time::{Duration, Timestamp};
 
 use super::{Purpose, Run, SupervisedTest};
@@ -14,8 +14,10 @@ use crate::control::{
     instance_number,
 };
 use crate::open::open_in_simulated_time;
+use crate::options::scenario_keys;
 use crate::runner::{TestCluster, response_faults};
 use crate::{ClusterOptions, Host, Listen, OpenCluster, SetupError};
+use tribunal_core::scenario::file::{NetworkTable, Time};
 
 /// The port of the first broker in simulated time, which applications often assume.
 const SIMULATED_PORT: u16 = 9092;
@@ -32,28 +34,18 @@ impl SupervisedTest {
     /// the settings that make `acks=all` durable.
     fn cluster_scenario(&self, run: &Run<'_>) -> Result<Scenario, ScenarioError> {
         let scenario = run.scenario;
-        let mut document = match scenario {
-            Some(scenario) => scenario.document_with_settings()?,
-            None => {
-                let mut document = Document::from_entry("name", "test").with("duration", "1h");
-                document.set("cluster", Document::from_entry("brokers", 3));
-                document
-            }
-        };
+        let mut keys = scenario_keys(scenario, "test")?;
         if run.is_fault_free {
-            for table in ["faults", "chaos"] {
-                document.remove(table);
-            }
+            keys.faults.clear();
+            keys.chaos = None;
         }
         if self.is_simulated {
             // In real time, the clients and the machine add their own latency.
-            document.set_default("network", Document::from_entry("latency", vec!["200us", "2ms"]));
+            let latency = Some([Duration(200), Duration::from_millis(2)].map(Time));
+            keys.network.get_or_insert(NetworkTable { latency, ..NetworkTable::default() });
         }
-        let defined = Scenario::from_document(
-            &document,
-            1,
-            scenario.map_or("options", |scenario| &scenario.file),
-        )?;
+        let defined =
+            Scenario::from_value(&keys, scenario.map_or("options", |scenario| &scenario.file))?;
         // Waiting for a failover costs nothing in simulated time, so it takes as long as in Kafka.
         let mut options = if scenario.is_none() && !self.is_simulated {
             ClusterOptions::fixture()

@@ -4,7 +4,6 @@ use serde_json::json;
 use tribunal_core::event::counted;
 use tribunal_core::scenario::Scenario;
 use tribunal_core::time::Duration;
-use tribunal_core::trace::narration::fault::FaultSentence;
 use tribunal_core::trial::verdict::{Finding, VerdictStatus};
 
 use super::{ActiveRun, Ending, Run, RunError, RunResult, rules};
@@ -209,7 +208,7 @@ impl ActiveRun<'_> {
             .world()
             .random_faults()
             .iter()
-            .filter_map(|fault| fault.to_keys(&name))
+            .filter_map(|fault| fault.to_entry(&name))
             .collect();
         Ok(RunResult {
             result,
@@ -267,7 +266,7 @@ impl ActiveRun<'_> {
             .enumerate()
             .filter(|(number, _)| !self.control.is_outage(*number));
         let faults = scripted.map(|(_, fault)| fault).chain(self.live.world().random_faults());
-        hits.chain(faults.map(|fault| FaultSentence::new(&fault.text, None).sentence())).collect()
+        hits.chain(faults.map(|fault| fault.description.sentence())).collect()
     }
 
     fn save_trace(

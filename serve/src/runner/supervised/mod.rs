@@ -23,7 +23,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use tribunal_core::live::Live;
-use tribunal_core::scenario::{Document, Scenario};
+use tribunal_core::scenario::Scenario;
 use tribunal_core::time::{Duration, Instant};
 
 use super::baseline::{Baseline, RunRecords};
@@ -34,6 +34,7 @@ use crate::lockstep::{Destination, Lockstep, SingleProcessor};
 use crate::{Advertised, SetupError};
 use input::InputFeed;
 use tribunal_core::check::Harm;
+use tribunal_core::scenario::file::FaultEntry;
 use tribunal_core::trace::file::TraceFile;
 
 pub use super::baseline::{BaselineOptions, Guarantee};
@@ -159,7 +160,7 @@ pub struct RunResult {
     /// The time from the start of the application to its end, on the cluster's clock.
     pub length: Duration,
     /// The random faults as `[[faults]]` tables.
-    pub random_faults: Vec<Document>,
+    pub random_faults: Vec<FaultEntry>,
     /// The command that opens the trace, if it was saved.
     pub watch: Option<String>,
     records: RunRecords,

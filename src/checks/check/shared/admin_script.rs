@@ -1,7 +1,7 @@
 //! Recovers the commands of the admin client, whose events have no arguments.
 
 use tribunal_model::context::Command;
-use tribunal_model::event::{Event, FaultFact, FaultIndex};
+use tribunal_model::event::{Event, FaultAction, FaultFact, FaultIndex};
 use tribunal_model::plan::ClientPlan;
 use tribunal_model::time::Instant;
 
@@ -31,8 +31,11 @@ impl AdminScript {
     ) -> Vec<(Instant, Command)> {
         let mut commands = Vec::new();
         match fact {
-            FaultFact::FaultDrawn { fault, text } => {
-                let command = plan.notation.as_ref().and_then(|notation| notation.parse(text));
+            FaultFact::FaultDrawn { fault, description } => {
+                let command = match (&description.action, &plan.command_reader) {
+                    (FaultAction::Admin { command }, Some(reader)) => reader.parse(command),
+                    _ => None,
+                };
                 self.drawn = command.map(|command| (*fault, command));
             }
             FaultFact::FaultStruck { fault, .. } => {

@@ -174,7 +174,7 @@ impl HistoryRecorder<'_> {
                 self.history.faults.push((point_at(event, EntryOrder::Invoked), text));
             }
             Fact::Fault(FaultFact::FaultHealed { fault, .. }) => {
-                let text = format!("end of {}", self.names.fault_summary(*fault));
+                let text = format!("end of fault: {}", self.names.fault_summary(*fault));
                 self.history.faults.push((point_at(event, EntryOrder::Invoked), text));
             }
             _ => {}

@@ -426,8 +426,10 @@ impl Experiments {
     /// Adds the start of a fault to the steps of an incident, unless they already show that fault.
     fn show_fault(&self, scenario: &Scenario, fault: &Fault, incident: &mut Incident) {
         let Diagnosis { fault_events, names, .. } = &self.diagnosis;
-        let index =
-            scenario.faults.iter().position(|it| it.text == fault.text && it.when == fault.when);
+        let index = scenario
+            .faults
+            .iter()
+            .position(|it| it.description == fault.description && it.when == fault.when);
         let has_index = |it: &&Event| matches!(it.fact, Fact::Fault(FaultFact::FaultStruck { fault, .. }) if Some(fault.0.into()) == index);
         let all = || {
             fault_events

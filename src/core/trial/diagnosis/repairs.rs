@@ -14,8 +14,9 @@ use crate::event::{
     ClientFact, ControllerFact, DiskFault, Event, Fact, LogFact, ReplicaFact, WorldFact, event_at,
 };
 use crate::ids::{Offset, ProcessId, Step, TopicPartition};
+use crate::scenario::Scenario;
+use crate::scenario::file::FaultEntry;
 use crate::scenario::internal::Effect;
-use crate::scenario::{Document, Scenario};
 use crate::time::{Duration, Instant};
 use crate::trace::excerpt::Selection;
 use crate::trial::options::scripted_trial;
@@ -106,7 +107,7 @@ pub struct Repair {
     /// Whether the repair ended the incident when it was applied during the run.
     pub is_confirmed: bool,
     /// The faults that simulate the operator, each with its delay.
-    faults: Vec<(Duration, Document)>,
+    faults: Vec<(Duration, FaultEntry)>,
     frees_disks: bool,
     goal: Goal,
     /// The time at which the incident ended without the repair.
@@ -152,7 +153,7 @@ impl Repair {
             }
         }
         for (delay, keys) in self.faults.clone() {
-            let keys = keys.with("at", format!("{}us", self.at.plus(delay).0).as_str());
+            let keys = keys.at(self.at.plus(delay).since(Instant::ZERO));
             scenario.faults.push(scenario.read_fault(&keys).ok()?);
         }
         let (outcome, _) =
@@ -168,8 +169,8 @@ fn quoted(name: &str) -> String {
     if is_plain { name.to_owned() } else { format!("'{}'", name.replace('\'', r"'\''")) }
 }
 
-fn admin(command: &str) -> Document {
-    Document::from_entry("admin", command)
+fn admin(command: &str) -> FaultEntry {
+    FaultEntry { admin: Some(command.to_owned()), ..FaultEntry::default() }
 }
 
 /// Plans a repair from the state of the cluster at one time.
@@ -182,7 +183,7 @@ impl Operator<'_> {
     fn repair(
         &self,
         (action, command, risk): (String, String, &'static str),
-        faults: Vec<(Duration, Document)>,
+        faults: Vec<(Duration, FaultEntry)>,
         goal: Goal,
     ) -> Repair {
         let (at, end) = (self.at, goal.time(self.run.events, self.at));
@@ -199,11 +200,11 @@ impl Operator<'_> {
     }
 
     /// Restarts a broker, and sends an admin command when the broker has had time to register.
-    fn after_restart(&self, broker: ProcessId, command: &str) -> Vec<(Duration, Document)> {
+    fn after_restart(&self, broker: ProcessId, command: &str) -> Vec<(Duration, FaultEntry)> {
         let name = self.run.name(broker);
         let restart = match self.is_running(broker) {
-            true => Document::from_entry("crash", &*name).with("restart-after", "1ms"),
-            false => Document::from_entry("restart", &*name),
+            true => FaultEntry::on(&Effect::Crash, &*name).lasting(Duration::from_millis(1)),
+            false => FaultEntry::on(&Effect::Restart, &*name),
         };
         let session = self.run.scenario.cluster.config.broker_session_timeout;
         vec![(Duration(1), restart), (Duration(session.0 * 2), admin(command))]
@@ -386,10 +387,12 @@ impl Operator<'_> {
         let reset = admin(&format!("reset-offsets {group} {topic}-{index} to-offset {offset}"));
         let mut faults = vec![(empty, reset)];
         for member in members.clone() {
-            let stop = Document::from_entry("crash", member.name.as_str());
+            let stop = FaultEntry::on(&Effect::Crash, member.name.as_str());
             faults.extend(self.is_running(member.process).then_some((Duration::ZERO, stop)));
-            faults
-                .push((empty.plus(session), Document::from_entry("restart", member.name.as_str())));
+            faults.push((
+                empty.plus(session),
+                FaultEntry::on(&Effect::Restart, member.name.as_str()),
+            ));
         }
         let text = (
             format!(

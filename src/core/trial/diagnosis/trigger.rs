@@ -146,8 +146,7 @@ impl TriggerSearch<'_> {
         });
         if let Some((rank, set)) = chosen {
             found.needed = self.faults(&set);
-            let texts =
-                found.needed.iter().map(|fault| self.scenario.describe_fault(fault)).collect();
+            let texts = found.needed.iter().map(|fault| fault.description.sentence()).collect();
             let is_minimal = is_minimal && rank == 0;
             found.trigger =
                 if is_minimal { Trigger::Minimal(texts) } else { Trigger::Necessary(texts) };

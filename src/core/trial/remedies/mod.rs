@@ -16,6 +16,7 @@ mod text;
 use super::diagnosis::Measurement;
 use crate::config::{Owner, Variants};
 use crate::scenario::Scenario;
+use crate::scenario::Scope;
 
 /// The number of seeds with which a fix must work, because a changed setting can avoid an incident
 /// by chance.
@@ -133,14 +134,14 @@ impl Change {
     /// Returns the key and the value with which `--set` simulates the change.
     #[must_use]
     pub fn setting(&self) -> (String, String) {
-        let prefix = match &self.target {
-            Target::Cluster | Target::External(_) => String::new(),
-            Target::Topic(name) => format!("topic.{name}."),
-            Target::Producer(name) => format!("producer.{name}."),
-            Target::Consumer(name) => format!("consumer.{name}."),
-            Target::Output(name) => format!("consumer.{name}.processing.writes."),
+        let scope = match self.target.clone() {
+            Target::Cluster | Target::External(_) => Scope::Cluster,
+            Target::Topic(name) => Scope::Topic(name),
+            Target::Producer(name) => Scope::Producer(name),
+            Target::Consumer(name) => Scope::Consumer(name),
+            Target::Output(name) => Scope::Output(name),
         };
-        (prefix + self.entry.key, self.value.clone())
+        (scope.setting(self.entry.key), self.value.clone())
     }
 
     fn is_met_by(&self, value: &str) -> bool {

@@ -13,7 +13,7 @@ use std::ops::{ControlFlow, Range};
 use super::baseline::Baseline;
 use super::cases::{CaseFaults, RandomCases};
 use super::{Finding, systematic};
-use crate::scenario::internal::{Weakness, keys, weakness};
+use crate::scenario::internal::{Weakness, weakness};
 use crate::scenario::{ChaosKind, FaultModel, Scenario};
 use crate::sorted::SortedMap;
 use crate::trial::Trial;
@@ -34,26 +34,22 @@ pub fn weaknesses(scenario: &Scenario) -> Vec<Weakness> {
     required.filter_map(|required| weakness(scenario, required)).collect()
 }
 
-fn is_stated(scenario: &Scenario, key: &str) -> bool {
-    let mut overridden = scenario.settings.iter().map(|(name, _)| name.strip_prefix("chaos."));
-    let table = keys(scenario).and_then(|keys| keys.table("chaos"));
-    table.is_some_and(|table| table.has(key)) || overridden.any(|name| name == Some(key))
-}
-
 /// Returns the default fault model with the limits that the scenario's `[chaos]` table states.
 pub fn search_model(scenario: &Scenario) -> FaultModel {
     let mut model = FaultModel::default();
     let Some(chaos) = &scenario.chaos else { return model };
-    if is_stated(scenario, "kinds") {
+    let stated =
+        scenario.value_with_settings().ok().and_then(|file| file.chaos).unwrap_or_default();
+    if stated.kinds.is_some() {
         model = FaultModel::new(chaos.kinds.iter().copied());
         if chaos.kinds.contains(&ChaosKind::ClockJump) {
             model = model.clock_error_up_to(FaultModel::DEFAULT_CLOCK_ERROR);
         }
     }
-    if is_stated(scenario, "lasts") {
+    if stated.lasts.is_some() {
         model = model.lasting_up_to(chaos.lasts_max);
     }
-    match scenario.strategy.overlap.filter(|_| is_stated(scenario, "overlap")) {
+    match scenario.strategy.overlap.filter(|_| stated.overlap.is_some()) {
         Some(overlap) => model.overlap(overlap),
         None => model,
     }
@@ -130,7 +126,9 @@ pub(super) fn attacks(
 /// Returns `None` if the scenario has no random faults, or limits them in a way that an aimed fault
 /// cannot respect: by their times, or by protecting a record's last replica.
 fn stages(scenario: &Scenario, model: &FaultModel) -> Option<Vec<Stage>> {
-    let is_timed = is_stated(scenario, "from") || is_stated(scenario, "until");
+    let stated =
+        scenario.value_with_settings().ok().and_then(|file| file.chaos).unwrap_or_default();
+    let is_timed = stated.from.is_some() || stated.until.is_some();
     if is_timed || scenario.fault_model().is_none() {
         return None;
     }

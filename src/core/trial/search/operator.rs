@@ -1,7 +1,8 @@
 //! Lists the operator actions of a fault model. Unlike the actions of `[chaos]`, they follow from
 //! the scenario alone, so that an exhaustive search can try each of them.
 
-use crate::scenario::{ChaosKind, Document, NewTopic, ProcessingGuarantee as Guarantee, Scenario};
+use crate::scenario::file::FaultEntry;
+use crate::scenario::{ChaosKind, NewTopic, ProcessingGuarantee as Guarantee, Scenario};
 use crate::sorted::SortedMap;
 use crate::time::Duration;
 use tribunal_scenario::internal::{Action, Effect, Selector};
@@ -11,7 +12,7 @@ pub(super) type OperatorAction = (Action, Option<Action>);
 
 pub(super) fn actions(scenario: &Scenario, kind: ChaosKind) -> Vec<OperatorAction> {
     let parse = |command: String| {
-        let keys = Document::from_entry("admin", command).with("at", Duration(1));
+        let keys = FaultEntry { admin: Some(command), ..FaultEntry::default() }.at(Duration(1));
         scenario.read_fault(&keys).ok().map(|fault| fault.action)
     };
     let consumers = scenario.consumers.iter().map(|consumer| &consumer.setup);

@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::SearchError;
-use crate::scenario::{Document, FaultModel, Scenario};
+use crate::scenario::file::FaultEntry;
+use crate::scenario::{FaultModel, Scenario};
 use crate::trace::REVISION;
 use crate::trial::shrink::{AddedFault, Schedule};
 use crate::trial::simulation::setup::RunSetup;
@@ -105,7 +106,15 @@ impl Regressions {
             let mut schedule =
                 Schedule { seed: case.seed, end: setup.planned_end(), ..Schedule::default() };
             for fault in faults.parse::<toml::Value>().ok()?.as_array()? {
-                let keys = Document::parse(&fault.as_table()?.to_string(), "fault").ok()?;
+                let keys = FaultEntry::parse(
+                    &fault
+                        .as_table()?
+                        .iter()
+                        .map(|(key, value)| format!("{key} = {value}\n"))
+                        .collect::<String>(),
+                    "fault",
+                )
+                .ok()?;
                 let spec = Arc::new(setup.scenario.read_fault(&keys).ok()?);
                 schedule.faults.push(AddedFault {
                     lasts: spec.lasts,

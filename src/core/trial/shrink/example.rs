@@ -2,17 +2,18 @@
 
 use std::ops::ControlFlow;
 
-use super::edits::without_indexes;
+use super::edits::remove_indexes;
 use super::observation::{Depth, Observation, Observe, Replay};
 use super::passes::Passes;
 use super::reducer::{Criterion as _, Limits, Reducer};
 use super::same_failure::{Evidence, SameFailure};
+use super::start::FILE_NAME;
 use super::start::starts;
 use super::timing::Pace;
 use super::{Goal, ShrinkError, Size};
 use crate::check::{Harm, Status, check_info};
-use crate::scenario::internal::{self, resolve, set_expectation};
-use crate::scenario::{Document, Expectation, Scenario};
+use crate::scenario::internal::{self};
+use crate::scenario::{Expectation, Scenario, ScenarioFile};
 use crate::trial::Trial;
 use crate::trial::remedies::Remedy;
 use crate::trial::replay::failure_named;
@@ -105,7 +106,7 @@ impl Example {
         let is_wait = matches!(goal, Some(Goal::Waited(_)));
         let (criterion, evidence) = SameFailure::new(&start, full_run, observe, is_wait);
         let mut report =
-            |keys: &Document, evidence: &Evidence, runs| progress(&size(keys, evidence, runs));
+            |keys: &ScenarioFile, evidence: &Evidence, runs| progress(&size(keys, evidence, runs));
         let mut reducer = Reducer::new(&criterion, keys, evidence, limits);
         reducer.report_to(&mut report);
         let pace = Pace::new(&start, goal.is_some() && start.services.is_empty());
@@ -116,9 +117,12 @@ impl Example {
         let (mut keys, evidence) = without_unused(&criterion, best, evidence);
         let check = goal.and_then(Goal::check).unwrap_or_default();
         let (noun, effect) = harm_words(signature.harm, check);
-        keys.set("name", example_name(&original.name, &noun));
+        keys.name = example_name(&original.name, &noun);
         // A description that exceeds the limits of a scenario is omitted.
-        let described = keys.clone().with("story", &evidence.run.explanation.description);
+        let described = ScenarioFile {
+            story: Some(evidence.run.explanation.description.clone()),
+            ..keys.clone()
+        };
         Some(Self {
             scenario: criterion.scenario(&described).or_else(|| criterion.scenario(&keys))?,
             before,
@@ -153,11 +157,7 @@ impl Example {
         expect.allow.sort_unstable();
         expect.allow.dedup();
         expect.is_stated = !(expect.allow.is_empty() && expect.violated.is_empty());
-        let expecting = internal::keys(scenario).and_then(|mut keys| {
-            set_expectation(&mut keys, &expect);
-            resolve(&keys, scenario, &scenario.topics).ok()
-        });
-        expecting.unwrap_or_else(|| scenario.clone())
+        internal::with_expectation(scenario, &expect).unwrap_or_else(|_| scenario.clone())
     }
 }
 
@@ -182,9 +182,8 @@ pub fn following_goal(scenario: &Scenario, goal: &Goal) -> Scenario {
 
 /// Resolves keys as `tribunal run` would resolve their file. Only the rules and the custom functions
 /// of `original` remain, and no other option of its command.
-fn standalone(keys: &Document, original: &Scenario) -> Option<Scenario> {
-    let text = resolve(keys, original, &original.topics).ok()?.text;
-    let scenario = Scenario::read(&text, "small.toml").ok()?;
+fn standalone(keys: &ScenarioFile, original: &Scenario) -> Option<Scenario> {
+    let scenario = Scenario::from_value(keys, FILE_NAME).ok()?;
     Some(Scenario { functions: original.functions, ..scenario })
 }
 
@@ -192,29 +191,30 @@ fn standalone(keys: &Document, original: &Scenario) -> Option<Scenario> {
 /// takes only one more test, so it is done even if the reduction was stopped.
 fn without_unused(
     criterion: &SameFailure<'_>,
-    keys: Document,
+    keys: ScenarioFile,
     evidence: Evidence,
-) -> (Document, Evidence) {
+) -> (ScenarioFile, Evidence) {
     let Observation { unused_faults, unused_pins, .. } = &evidence.run;
     if unused_faults.is_empty() && unused_pins.is_empty() {
         return (keys, evidence);
     }
-    let smaller = without_indexes(&keys, "faults", unused_faults);
-    let smaller = without_indexes(&smaller, "choices", unused_pins);
+    let mut smaller = keys.clone();
+    remove_indexes(&mut smaller.faults, unused_faults);
+    remove_indexes(&mut smaller.choices, unused_pins);
     match criterion.test(&smaller, &evidence).evidence {
         Some(evidence) => (smaller, evidence),
         None => (keys, evidence),
     }
 }
 
-fn size(keys: &Document, evidence: &Evidence, runs: u64) -> Size {
+fn size(keys: &ScenarioFile, evidence: &Evidence, runs: u64) -> Size {
     let Observation { events, random_faults, .. } = evidence.run;
     Size {
         events,
-        faults: keys.count("faults") + random_faults,
+        faults: keys.faults.len() + random_faults,
         random_faults,
-        pins: keys.count("choices"),
-        clients: keys.count("producers") + keys.count("consumers"),
+        pins: keys.choices.len(),
+        clients: keys.producers.len() + keys.consumers.len(),
         runs,
     }
 }

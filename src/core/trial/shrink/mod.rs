@@ -44,14 +44,12 @@ pub use self::custom::{Test, TestOutcome, shrink_by};
 use self::example::{Example, FailingRun};
 use self::reducer::Limits;
 pub(super) use self::schedule::{AddedFault, AddedSend, Schedule, with_failed_property};
-use self::start::keys_for_seed;
+use self::start::{keys_for_seed, replay_of};
 use super::batch::{COUNTS, Failure};
 use super::explore::Plan;
 use crate::check::CheckId;
 use crate::scenario::Scenario;
-use crate::scenario::internal::{
-    followed_check, matches_text_with_any_seed, resolve, set_expectation,
-};
+use crate::scenario::internal::{followed_check, matches_text_with_any_seed};
 use crate::time::Duration;
 
 /// The number of events that shrinking may simulate if the user has asked for it. Simulating this
@@ -283,7 +281,7 @@ pub fn shrink_until(
     for fault in example.unused_faults.iter().filter_map(|index| scenario.faults.get(*index)) {
         notes.push(format!(
             "This fault has no measurable effect, but the failure did not occur without it: {}",
-            fault.text
+            fault.description
         ));
     }
     Ok(Shrunk { scenario, before, size, notes })
@@ -298,10 +296,10 @@ pub fn shrink_until(
 pub fn script_random_faults(scenario: &Scenario, seed: u64) -> Result<Scenario, ShrinkError> {
     let script = || {
         let mut keys =
-            keys_for_seed(scenario, seed, &[]).filter(|_| matches_text_with_any_seed(scenario))?;
-        set_expectation(&mut keys, &super::verdict::expectation::for_file(scenario));
-        let scripted = scripted::with_scripted_faults(&keys, &resolve(&keys, scenario, &[]).ok()?)?;
-        resolve(&scripted, scenario, &scenario.for_seed(seed).topics).ok()
+            keys_for_seed(scenario, seed).filter(|_| matches_text_with_any_seed(scenario))?;
+        keys.set_expectation(&tribunal_scenario::internal::for_file(scenario));
+        let scripted = scripted::with_scripted_faults(&keys, &replay_of(scenario, &keys)?)?;
+        replay_of(scenario, &scripted)
     };
     script().ok_or(ShrinkError::NotInText)
 }

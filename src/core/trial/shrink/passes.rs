@@ -4,17 +4,16 @@
 //! accepted edit can make an earlier one possible, so the rounds repeat until nothing changes. The
 //! edits that save the most events come first, because they make every later run cheaper.
 
-use std::ops::Range;
-
+use super::edits::List;
 use super::edits::records::{self, OwnTexts, Values};
-use super::edits::{self, CLIENT_LISTS, cluster, faults, timeline};
+use super::edits::{self, cluster, faults, timeline};
 use super::reducer::Reducer;
 use super::same_failure::SameFailure;
 use super::scripted::with_scripted_faults;
 use super::timing::Pace;
 use crate::event::Event;
-use crate::scenario::internal::{same_values, seed_literal};
-use crate::scenario::{Document, Scenario};
+use crate::scenario::file::{ExpectTable, Seed};
+use crate::scenario::{Scenario, ScenarioFile};
 use crate::time::{Duration, Instant};
 
 pub(super) type ScenarioReducer<'a> = Reducer<'a, SameFailure<'a>>;
@@ -30,9 +29,6 @@ const SEEDS_MAX: usize = 40;
 /// with other seeds.
 const READABLE: usize = 4;
 const OTHER_SEEDS: usize = 6;
-/// The lists of a scenario from which the failure may need no entry.
-const OPTIONAL_LISTS: [&str; 6] =
-    ["consumers", "producers", "topics", "admin", "clocks", "choices"];
 
 pub(super) struct Passes<'a> {
     pub reducer: ScenarioReducer<'a>,
@@ -51,13 +47,13 @@ impl<'a> Passes<'a> {
             let previous = self.keys();
             self.remove();
             self.make_readable();
-            if self.reducer.is_stopped || same_values(&self.reducer.best, &previous) {
+            if self.reducer.is_stopped || self.reducer.best == previous {
                 return;
             }
         }
     }
 
-    fn keys(&self) -> Document {
+    fn keys(&self) -> ScenarioFile {
         self.reducer.best.clone()
     }
 
@@ -66,12 +62,12 @@ impl<'a> Passes<'a> {
         scenario.expect("the best scenario has already been resolved and run")
     }
 
-    fn accept(&mut self, candidates: impl IntoIterator<Item = Document>) -> bool {
+    fn accept(&mut self, candidates: impl IntoIterator<Item = ScenarioFile>) -> bool {
         self.reducer.accept_first(candidates).is_some()
     }
 
     /// Applies an edit for as long as one of its candidates is accepted.
-    fn repeat(&mut self, edit: &dyn Fn(&Self) -> Vec<Document>) {
+    fn repeat(&mut self, edit: &dyn Fn(&Self) -> Vec<ScenarioFile>) {
         while self.accept(edit(self)) {}
     }
 
@@ -110,7 +106,7 @@ impl<'a> Passes<'a> {
         self.repeat(&|passes| faults::with_fewer_targets(&passes.reducer.best));
         self.disable_randomness();
         let best = &self.reducer.best;
-        if edits::has_randomness(best) && best.count("faults") + records::count(best) > READABLE {
+        if edits::has_randomness(best) && best.faults.len() + records::count(best) > READABLE {
             // What is needed with one seed may be unnecessary with another.
             self.remove_entries(OTHER_SEEDS);
             self.remove_records(OTHER_SEEDS);
@@ -119,7 +115,7 @@ impl<'a> Passes<'a> {
 
     /// Replaces the run's random faults with equivalent scripted faults.
     fn script_faults(&mut self) {
-        if self.reducer.best.has("chaos") && !self.reducer.is_stopped {
+        if self.reducer.best.chaos.is_some() && !self.reducer.is_stopped {
             self.accept(with_scripted_faults(&self.reducer.best, &self.scenario()));
         }
     }
@@ -127,16 +123,16 @@ impl<'a> Passes<'a> {
     /// Keeps only the faults shortly before the failure. The shorter run makes other random choices,
     /// so it is also tried with other seeds.
     fn remove_early_faults(&mut self) {
-        while self.reducer.best.count("faults") > FEW_FAULTS {
+        while self.reducer.best.faults.len() > FEW_FAULTS {
             self.accept(self.pace.until_harm(&self.reducer));
             let keys = self.keys();
-            let duration = timeline::time_of(&keys, "duration").unwrap_or_default();
+            let duration = keys.duration.0;
             let windows = [16, 8, 4, 2].map(|part| Duration(duration.0 / part));
             let later =
                 windows.iter().filter_map(|window| timeline::with_last_faults(&keys, *window));
             let later = Vec::from_iter(later);
             // The more faults remain, the more runs it would take to remove them one by one.
-            let seeds = (keys.count("faults") / FAULTS_PER_SEED).min(SEEDS_MAX);
+            let seeds = (keys.faults.len() / FAULTS_PER_SEED).min(SEEDS_MAX);
             let reseeded = later.iter().flat_map(|keys| with_other_seeds(keys.clone(), seeds));
             if !self.accept(later.clone()) && !self.accept(reseeded) {
                 return;
@@ -145,41 +141,30 @@ impl<'a> Passes<'a> {
     }
 
     fn remove_entries(&mut self, other_seeds: usize) {
-        self.reducer.thin(&|keys| keys.count("faults"), &|keys, chunk| {
+        self.reducer.thin(&|keys| keys.faults.len(), &|keys, chunk| {
             with_other_seeds(faults::without(keys, &|index, _| chunk.contains(&index)), other_seeds)
         });
-        for list in OPTIONAL_LISTS {
-            self.reducer.thin(&|keys| keys.count(list), &|keys, chunk| {
-                with_other_seeds(edits::without_entries(keys, list, chunk), other_seeds)
+        self.thin(&List::TOP_LEVEL, other_seeds);
+    }
+
+    fn thin(&mut self, lists: &[List], other_seeds: usize) {
+        for list in lists {
+            self.reducer.thin(&|keys| list.len(keys), &|keys, chunk| {
+                with_other_seeds(list.without(keys, chunk), other_seeds)
             });
         }
     }
 
     /// Removes the records and the other calls that each client's table lists.
     fn remove_records(&mut self, other_seeds: usize) {
-        for (list, calls) in
-            CLIENT_LISTS.into_iter().flat_map(|list| [(list, "send"), (list, "do")])
-        {
-            for index in 0..self.reducer.best.count(list) {
-                let count = |keys: &Document| {
-                    keys.tables(list).nth(index).map_or(0, |table| table.count(calls))
-                };
-                let without = |keys: &Document, chunk: Range<usize>| {
-                    let remove = |client: &mut Document| {
-                        *client = edits::without_entries(client, calls, chunk);
-                    };
-                    with_other_seeds(edits::with_table(keys, (list, index), remove), other_seeds)
-                };
-                self.reducer.thin(&count, &without);
-            }
-        }
+        self.thin(&List::of_clients(&self.reducer.best), other_seeds);
     }
 
     fn disable_randomness(&mut self) {
         self.accept_without_randomness(&self.keys());
     }
 
-    fn accept_without_randomness(&mut self, keys: &Document) -> bool {
+    fn accept_without_randomness(&mut self, keys: &ScenarioFile) -> bool {
         if !edits::has_randomness(keys) {
             return false;
         }
@@ -248,7 +233,7 @@ impl<'a> Passes<'a> {
         let keys = self.keys();
         for values in [Values::Short, Values::Padded] {
             let named = self.own_texts.with_named_values(&keys, values);
-            if same_values(&named, &keys) || self.accept([named]) {
+            if named == keys || self.accept([named]) {
                 break;
             }
         }
@@ -277,24 +262,33 @@ impl<'a> Passes<'a> {
     fn remove_expectations(&mut self) {
         self.repeat(&|passes| {
             let keys = &passes.reducer.best;
-            let expect = keys.table("expect").unwrap_or_default();
-            let mut candidates = Vec::new();
-            for list in ["allow", "may-violate", "holds"] {
-                for index in 0..expect.count(list) {
-                    let rest = edits::without_indexes(&expect, list, &[index]);
-                    let mut smaller = keys.clone().with("expect", rest.clone());
-                    smaller.retain(|key| key != "expect" || rest.keys().next().is_some());
-                    candidates.push(smaller);
-                }
+            let Some(expect) = &keys.expect else { return Vec::new() };
+            let mut smaller = Vec::new();
+            for index in 0..expect.allow.len() {
+                smaller
+                    .push(ExpectTable { allow: without(&expect.allow, index), ..expect.clone() });
             }
-            candidates
+            for index in 0..expect.may_violate.len() {
+                smaller.push(ExpectTable {
+                    may_violate: without(&expect.may_violate, index),
+                    ..expect.clone()
+                });
+            }
+            for index in 0..expect.holds.len() {
+                smaller
+                    .push(ExpectTable { holds: without(&expect.holds, index), ..expect.clone() });
+            }
+            let tables = smaller
+                .into_iter()
+                .map(|table| Some(table).filter(|it| *it != ExpectTable::default()));
+            tables.map(|expect| ScenarioFile { expect, ..keys.clone() }).collect()
         });
     }
 }
 
 /// Returns the scenario without randomness. The replicas are then placed differently, so the faults
 /// are also tried on the other brokers.
-fn plain_versions(keys: &Document, scenario: &Scenario) -> Vec<Document> {
+fn plain_versions(keys: &ScenarioFile, scenario: &Scenario) -> Vec<ScenarioFile> {
     let plain = edits::without_randomness(keys);
     let rotated = cluster::with_rotated_brokers(&plain, scenario.cluster.brokers.into());
     let is_placed_at_random = edits::has_randomness(keys);
@@ -302,8 +296,15 @@ fn plain_versions(keys: &Document, scenario: &Scenario) -> Vec<Document> {
 }
 
 /// Returns the scenario itself, followed by `count` versions with other seeds if it has randomness.
-fn with_other_seeds(keys: Document, count: usize) -> Vec<Document> {
+fn with_other_seeds(keys: ScenarioFile, count: usize) -> Vec<ScenarioFile> {
     let seeds = (1..=count as u64).filter(|_| edits::has_randomness(&keys));
-    let others = Vec::from_iter(seeds.map(|seed| keys.clone().with("seed", seed_literal(seed))));
+    let others =
+        Vec::from_iter(seeds.map(|seed| ScenarioFile { seed: Some(Seed(seed)), ..keys.clone() }));
     [vec![keys], others].concat()
+}
+
+fn without<T: Clone>(list: &[T], index: usize) -> Vec<T> {
+    let mut rest = list.to_vec();
+    rest.remove(index);
+    rest
 }

@@ -7,8 +7,8 @@
 
 use super::observation::{Depth, Observation, Observe};
 use super::reducer::{Criterion, Tested};
-use crate::scenario::internal::resolve;
-use crate::scenario::{Document, Scenario};
+use super::start::replay_of;
+use crate::scenario::{Scenario, ScenarioFile};
 use crate::trial::remedies::Remedy;
 
 /// The number of remedies that are tried on the full run.
@@ -59,12 +59,11 @@ impl<'a> SameFailure<'a> {
     }
 
     /// Returns the scenario that the keys define, unless they are invalid.
-    pub fn scenario(&self, keys: &Document) -> Option<Scenario> {
-        let scenario = resolve(keys, self.base, &self.base.topics).ok()?;
-        Some(Scenario { functions: self.base.functions, ..scenario })
+    pub fn scenario(&self, keys: &ScenarioFile) -> Option<Scenario> {
+        replay_of(self.base, keys)
     }
 
-    fn examine(&self, keys: &Document, best: &Evidence, cost: &mut u64) -> Option<Evidence> {
+    fn examine(&self, keys: &ScenarioFile, best: &Evidence, cost: &mut u64) -> Option<Evidence> {
         let mut observe = |scenario: &Scenario, depth| {
             let observation = (self.observe)(scenario, depth);
             *cost += observation.cost;
@@ -98,14 +97,14 @@ impl<'a> SameFailure<'a> {
 }
 
 impl Criterion for SameFailure<'_> {
-    type Case = Document;
+    type Case = ScenarioFile;
     type Evidence = Evidence;
 
-    fn identity(keys: &Document) -> String {
-        keys.one_line()
+    fn identity(keys: &ScenarioFile) -> String {
+        keys.to_toml()
     }
 
-    fn test(&self, keys: &Document, best: &Evidence) -> Tested<Evidence> {
+    fn test(&self, keys: &ScenarioFile, best: &Evidence) -> Tested<Evidence> {
         let mut cost = 0;
         let evidence = self.examine(keys, best, &mut cost);
         Tested { evidence, cost }

@@ -5,12 +5,14 @@
 
 use std::sync::Arc;
 
-use super::edits::timeline::time_of;
+use super::edits::timeline::remove_calls_from;
 use super::start::keys_for_seed;
+use super::start::replay_of;
 use crate::ids::{PartitionIndex, ProcessId};
-use crate::scenario::fault_kinds::{Ending, FaultKind, duration_key, missing_duration_key};
-use crate::scenario::internal::{self, resolve};
-use crate::scenario::{Document, Scenario};
+use crate::scenario::file::{
+    ConsumerEntry, ExpectTable, FaultEntry, Never, ProducerEntry, SendEntry, Time, Word,
+};
+use crate::scenario::{Scenario, ScenarioFile};
 use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
 use crate::trial::batch::Failure;
@@ -30,7 +32,7 @@ pub(in crate::trial) struct Schedule {
 pub(in crate::trial) struct AddedFault {
     pub spec: Arc<Fault>,
     /// The keys of a fault that a test has defined.
-    pub keys: Option<Arc<Document>>,
+    pub keys: Option<Arc<FaultEntry>>,
     /// The duration, once the end of the fault has been decided.
     pub lasts: Option<Duration>,
     /// Whether this is a restart or the second step of an action, rather than another fault.
@@ -55,67 +57,57 @@ impl Schedule {
     /// Returns the scenario that replays the run, or `None` if the scenario format cannot express
     /// it.
     pub fn add_to(&self, base: &Scenario) -> Option<Scenario> {
-        let mut keys = keys_for_seed(base, self.seed, &["services"])?;
-        keys.set("expect", expectation(base, &internal::keys(base)?));
-        if base.chaos.is_none() {
-            keys.remove("chaos");
-        }
+        let mut keys = keys_for_seed(base, self.seed)?;
+        keys.expect = Some(expectation(base));
+        keys.chaos.take_if(|_| base.chaos.is_none());
         let names: SortedMap<ProcessId, String> = base.processes().into_iter().collect();
         let mut end = self.end.since(Instant::ZERO);
         for fault in &self.faults {
             let generated =
-                || fault.spec.to_keys(&|process| names.get(&process).cloned().unwrap_or_default());
+                || fault.spec.to_entry(&|process| names.get(&process).cloned().unwrap_or_default());
             let mut table = fault.keys.as_deref().cloned().or_else(generated)?;
-            if let Some((key, lasts)) = duration_key(&table).zip(fault.lasts) {
-                table.set(key, lasts);
-            } else if missing_duration_key(&table).is_some() {
-                table.set("heal", "never");
+            if fault.lasts.is_some() {
+                table.set_duration(fault.lasts);
+            } else if table.lacks_duration() {
+                table.heal = Some(Word(Never::Never));
             }
             let start = fault.spec.when.time().unwrap_or_default().since(Instant::ZERO);
             end = end.max(start.plus(fault.lasts.unwrap_or(Duration(1))));
-            keys.append("faults", [table]);
+            keys.faults.push(table);
         }
-        keys.edit_tables("producers", |producer| {
-            producer.edit_existing_table("load", |load| {
-                load.set_default("until", base.duration.min(end));
-            });
-            let id = producer.string("id").map(str::to_owned);
-            let sends = self.sends.iter().filter(|send| names.get(&send.producer) == id.as_ref());
-            producer.append("send", sends.map(AddedSend::to_document));
-        });
-        keys.set("duration", end);
+        for producer in &mut keys.producers {
+            if let Some(load) = &mut producer.load {
+                load.until.get_or_insert(Time(base.duration.min(end)));
+            }
+            let sends =
+                self.sends.iter().filter(|send| names.get(&send.producer) == Some(&producer.id));
+            producer.send.extend(sends.map(AddedSend::to_entry));
+        }
+        keys.duration = Time(end);
         // Truncating also removes whatever the scenario schedules after the end of this run.
         replay_of(base, &keys).or_else(|| replay_of(base, &truncate_at(&keys, end)))
     }
 }
 
 impl AddedSend {
-    fn to_document(&self) -> Document {
-        Document::from_entry("at", self.at.since(Instant::ZERO))
-            .with("key", &self.key)
-            .with("value", &self.value)
-            .with_some("partition", self.partition.map(|partition| partition.0))
+    fn to_entry(&self) -> SendEntry {
+        SendEntry {
+            at: self.at.into(),
+            key: Some(self.key.clone()),
+            value: Some(self.value.clone()),
+            partition: self.partition.map(|partition| partition.0),
+            ..SendEntry::default()
+        }
     }
 }
 
-/// Resolves keys with the custom functions of `base` and with the order of its topic settings.
-fn replay_of(base: &Scenario, keys: &Document) -> Option<Scenario> {
-    Some(Scenario { functions: base.functions, ..resolve(keys, base, &base.topics).ok()? })
-}
-
 /// Returns the `[expect]` table that applies to a scenario with its current settings.
-fn expectation(scenario: &Scenario, keys: &Document) -> Document {
-    let rule = scenario.rule().and_then(|rule| keys.find_table("rules", "name", &rule.name));
-    let mut table = rule.or_else(|| keys.table("expect")).unwrap_or_default();
-    let is_expected = scenario.expectation().is_some();
-    table.retain(|key| {
-        if is_expected {
-            !["name", "set"].contains(&key)
-        } else {
-            ["holds", "custom", "allow"].contains(&key)
-        }
-    });
-    table
+fn expectation(scenario: &Scenario) -> ExpectTable {
+    let table = |expectation| Option::<ExpectTable>::from(expectation).unwrap_or_default();
+    scenario.expectation().map(table).unwrap_or_else(|| {
+        let ExpectTable { holds, custom, allow, .. } = table(&scenario.expect);
+        ExpectTable { holds, custom, allow, ..ExpectTable::default() }
+    })
 }
 
 /// Notes the failure of a property in a scenario, so that a run without the test does not pass.
@@ -124,71 +116,49 @@ pub(in crate::trial) fn with_failed_property(
     failure: &Failure,
     guarantee: Option<&GuaranteeResult>,
 ) -> Option<Scenario> {
-    let mut keys = internal::keys(scenario)?;
-
+    let mut keys = scenario.value().ok()?;
     match guarantee {
-        Some(result) => keys.set("require", vec![result.requirement.as_str()]),
-        None => keys.edit_table("expect", |expect| expect.set("custom", vec![failure.check])),
+        Some(result) => keys.require = vec![result.requirement.as_str().to_owned()],
+        None => keys.expect.get_or_insert_default().custom = vec![failure.check.to_owned()],
     }
     let story = format!("This run violates {}: {}", failure.check, failure.detail);
-    let with_story = replay_of(scenario, &keys.clone().with("story", story));
+    let with_story = replay_of(scenario, &ScenarioFile { story: Some(story), ..keys.clone() });
     Some(scenario.copy_edits_to(with_story.or_else(|| replay_of(scenario, &keys))?))
 }
 
 /// Describes a run that has stopped at `end`, so a fault that was still active then never ends.
-pub(super) fn truncate_at(keys: &Document, end: Duration) -> Document {
-    let mut shortened = keys.clone().with("duration", end);
-    for list in ["faults", "admin"] {
-        let in_time =
-            keys.tables(list).filter(|table| time_of(table, "at").is_none_or(|at| at < end));
-        shortened.set_list(list, in_time.collect());
-    }
-    shortened.edit_tables("faults", |fault| remove_late_ending(fault, end));
-    for list in ["producers", "consumers"] {
-        shortened.edit_tables(list, |client| end_client_at(client, end));
-    }
-    let clamp = |table: &mut Document| {
-        if time_of(table, "until").is_some_and(|until| until > end) {
-            table.set("until", end);
+pub(super) fn truncate_at(keys: &ScenarioFile, end: Duration) -> ScenarioFile {
+    let end = Time(end);
+    let mut shortened = ScenarioFile { duration: end, ..keys.clone() };
+    shortened.faults.retain(|fault| fault.at < Some(end));
+    for fault in &mut shortened.faults {
+        let start = fault.at.unwrap_or_default().0;
+        if fault.duration().is_some_and(|lasts| start.plus(lasts) >= end.0) {
+            fault.set_duration(None);
+            fault.heal = fault.ending().is_required().then_some(Word(Never::Never));
         }
-    };
-    shortened.edit_existing_table("chaos", clamp);
-    shortened.edit_tables("producers", |producer| producer.edit_existing_table("load", clamp));
+    }
+    for producer in shortened.producers.iter_mut().filter(|producer| producer.start >= Some(end)) {
+        let ProducerEntry { id, number, count, topic, .. } = producer.clone();
+        *producer = ProducerEntry {
+            id,
+            number,
+            count,
+            topic,
+            disabled: Some(true),
+            ..ProducerEntry::default()
+        };
+    }
+    for consumer in shortened.consumers.iter_mut().filter(|consumer| consumer.start >= Some(end)) {
+        *consumer =
+            ConsumerEntry { start: None, stop: None, disabled: Some(true), ..consumer.clone() };
+    }
+    remove_calls_from(&mut shortened, end);
+    let loads = shortened.producers.iter_mut().flat_map(|producer| &mut producer.load);
+    for until in
+        loads.map(|load| &mut load.until).chain(shortened.chaos.iter_mut().map(|it| &mut it.until))
+    {
+        *until = until.map(|until| until.min(end));
+    }
     shortened
-}
-
-fn remove_late_ending(fault: &mut Document, end: Duration) {
-    let start = time_of(fault, "at").unwrap_or_default();
-    for key in Ending::KEYS {
-        if time_of(fault, key).is_some_and(|after| start.plus(after) >= end) {
-            fault.remove(key);
-            // Except for a crash or a clock jump, a fault that never ends requires `heal =
-            // "never"`.
-            let ending = FaultKind::from_document(fault).map(|kind| kind.ending);
-            if !matches!(ending, Some(Ending::Restart | Ending::Undo)) {
-                fault.set("heal", "never");
-            }
-        }
-    }
-}
-
-/// Removes the parts of a client's table that would start at or after `end`.
-fn end_client_at(client: &mut Document, end: Duration) {
-    let is_late = |table: &Document, key| time_of(table, key).is_some_and(|at| at >= end);
-    if is_late(client, "start") {
-        client.retain(|key| {
-            ["id", "number", "count", "topic", "topics", "pattern", "assign", "group"]
-                .contains(&key)
-        });
-        return client.set("disabled", true);
-    }
-    if is_late(client, "stop") {
-        client.remove("stop");
-    }
-    if client.table("load").is_some_and(|load| is_late(&load, "from")) {
-        client.remove("load");
-    }
-    for list in ["send", "do"] {
-        client.retain_tables(list, |entry| !is_late(entry, "at"));
-    }
 }

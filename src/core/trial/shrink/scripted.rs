@@ -6,15 +6,19 @@
 
 use super::schedule::truncate_at;
 use crate::ids::ProcessId;
-use crate::scenario::{Document, Scenario};
+use crate::scenario::file::FaultEntry;
+use crate::scenario::{Scenario, ScenarioFile};
 use crate::sim::host::{RunOptions, Session};
 use crate::sorted::SortedMap;
 
 /// Replaces the `[chaos]` table of `keys` with the faults that it generates. `scenario` has been
 /// resolved from those keys.
-pub(super) fn with_scripted_faults(keys: &Document, scenario: &Scenario) -> Option<Document> {
+pub(super) fn with_scripted_faults(
+    keys: &ScenarioFile,
+    scenario: &Scenario,
+) -> Option<ScenarioFile> {
     let mut keys = keys.clone();
-    keys.remove("chaos");
+    keys.chaos = None;
     if scenario.skips_tail(scenario.seed) {
         keys = truncate_at(&keys, scenario.for_seed(scenario.seed).duration);
     }
@@ -23,13 +27,9 @@ pub(super) fn with_scripted_faults(keys: &Document, scenario: &Scenario) -> Opti
         |process: ProcessId| names.get(&process).cloned().unwrap_or_else(|| process.to_string());
     let mut session = Session::new(scenario, &RunOptions::from_seed(scenario.seed));
     session.run_to_end(&mut |_, _| {});
-    let mut faults = Vec::new();
+    let bounded = scenario.strategy.overlap.is_none().then_some(true);
     for fault in session.world().random_faults() {
-        let table = fault
-            .to_keys(&name)?
-            .with_some("bounded", scenario.strategy.overlap.is_none().then_some(true));
-        faults.push(table);
+        keys.faults.push(FaultEntry { bounded, ..fault.to_entry(&name)? });
     }
-    keys.append("faults", faults);
     Some(keys)
 }

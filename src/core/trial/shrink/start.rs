@@ -1,51 +1,51 @@
 //! Writes a run as a scenario that needs no options, from which shrinking starts.
 
 use super::Goal;
-use super::edits::timeline::time_of;
-use super::edits::without_indexes;
 use super::scripted::with_scripted_faults;
 use crate::check::check_info;
-use crate::config::Variants;
-use crate::scenario::internal::{self, resolve, seed_literal, set_expectation, with_setting};
-use crate::scenario::{Document, Expectation, Literal, Scenario};
+use crate::scenario::file::{Seed, Word};
+use crate::scenario::internal::{drop_counts, for_file};
+use crate::scenario::{Expectation, Scenario, ScenarioFile};
 use crate::trace::REVISION;
 use crate::trial::batch::COUNTS;
-use crate::trial::verdict::expectation::{drop_counts, for_file};
 
-/// The tables that mean the same whether they are empty or missing.
-const OPTIONAL_TABLES: [&str; 4] = ["config", "variants", "network", "disk"];
+/// The name of a reduced scenario in messages.
+pub(super) const FILE_NAME: &str = "small.toml";
 
-/// The keys that only describe or evaluate a run and do not affect its events.
-const DESCRIPTIVE_KEYS: [&str; 9] =
-    ["story", "fixed-by", "sources", "kind", "expect", "rules", "lesson", "guide", "services"];
-
-/// Returns the keys of a scenario as it runs with `seed`, including any overridden settings. The
-/// keys that only describe the scenario are omitted, unless they are listed in `kept`. Returns
-/// `None` if the scenario cannot be expressed as text.
-pub(super) fn keys_for_seed(scenario: &Scenario, seed: u64, kept: &[&str]) -> Option<Document> {
-    let (mut keys, overrides) = internal::sampled_keys(scenario, seed)?;
-    keys.retain(|key| kept.contains(&key) || !(DESCRIPTIVE_KEYS.contains(&key) || key == "vary"));
-    keys.set("seed", seed_literal(seed));
-    for (key, value) in scenario.settings.iter().chain(&overrides) {
-        add_setting(&mut keys, key, value);
-    }
-    if let Some(chaos) = &scenario.for_seed(seed).chaos {
-        keys.edit_existing_table("chaos", |table| {
-            table.remove("swarm");
-            // The default would follow a change of the duration.
-            table.set_default("until", chaos.until.since(crate::time::Instant::ZERO));
-            table.set("kinds", chaos.kinds.iter().map(|kind| kind.word()).collect::<Vec<_>>());
-        });
+/// Returns the keys of a scenario as it runs with `seed`, including its settings. The keys that only
+/// describe the scenario are omitted. Returns `None` if the scenario cannot be expressed as text.
+pub(super) fn keys_for_seed(scenario: &Scenario, seed: u64) -> Option<ScenarioFile> {
+    let mut keys = ScenarioFile {
+        seed: Some(Seed(seed)),
+        kind: None,
+        story: None,
+        fixed_by: None,
+        sources: Vec::new(),
+        rules: Vec::new(),
+        lesson: None,
+        guide: Vec::new(),
+        ..scenario.value_for_seed(seed).ok()?
+    };
+    if let Some((table, chaos)) = keys.chaos.as_mut().zip(scenario.for_seed(seed).chaos.as_ref()) {
+        table.swarm = None;
+        // The default would follow a change of the duration.
+        table.until.get_or_insert(chaos.until.into());
+        table.kinds = Some(chaos.kinds.iter().copied().map(Word).collect());
     }
     let omitted = scenario.omissions(seed).clients;
-    for list in ["producers", "consumers"] {
-        keys.edit_tables(list, |client| {
-            if omitted.iter().any(|id| client.string("id") == Some(id)) {
-                client.set("disabled", true);
-            }
-        });
+    let producers =
+        keys.producers.iter_mut().map(|producer| (&producer.id, &mut producer.disabled));
+    let consumers =
+        keys.consumers.iter_mut().map(|consumer| (&consumer.id, &mut consumer.disabled));
+    for (_, disabled) in producers.chain(consumers).filter(|(id, _)| omitted.contains(id)) {
+        *disabled = Some(true);
     }
     Some(keys)
+}
+
+/// Resolves keys with the custom functions of `base`, and with what a command has attached to it.
+pub(super) fn replay_of(base: &Scenario, keys: &ScenarioFile) -> Option<Scenario> {
+    Some(Scenario { functions: base.functions, ..base.derive(keys, FILE_NAME).ok()? })
 }
 
 /// Returns the versions of a run from which shrinking can start, with the most readable one first.
@@ -54,15 +54,15 @@ pub(super) fn starts<'a>(
     scenario: &'a Scenario,
     seed: u64,
     goal: Option<&Goal>,
-) -> Option<impl Iterator<Item = Document> + 'a> {
-    let mut keys = keys_for_seed(scenario, seed, &["services", "expect"])?;
-    keys.set("revision", REVISION);
-    remove_empty_tables(&mut keys);
+) -> Option<impl Iterator<Item = ScenarioFile> + 'a> {
+    let mut keys = keys_for_seed(scenario, seed)?;
+    keys.revision = Some(REVISION);
+    keys.network.take_if(|network| *network == Default::default());
+    keys.disk.take_if(|disk| *disk == Default::default());
     // The default would follow a change of the duration.
-    let duration = time_of(&keys, "duration")?;
-    keys.edit_tables("producers", |producer| {
-        producer.edit_existing_table("load", |load| load.set_default("until", duration));
-    });
+    for load in keys.producers.iter_mut().flat_map(|producer| &mut producer.load) {
+        load.until.get_or_insert(keys.duration);
+    }
     let mut versions = vec![keys.clone()];
     if let Some(goal) = goal {
         keep_requirements_of(goal, scenario, &mut keys);
@@ -70,58 +70,22 @@ pub(super) fn starts<'a>(
             .iter()
             .map(|expectation| {
                 let mut keys = keys.clone();
-                set_expectation(&mut keys, expectation);
+                keys.set_expectation(expectation);
                 keys
             })
             .collect();
     }
-    let scripted = |keys: &Document| match keys.has("chaos") {
-        true => with_scripted_faults(keys, &resolve(keys, scenario, &scenario.topics).ok()?),
-        false => Some(keys.clone()),
-    };
-    let readable = versions.clone().into_iter();
-    let readable =
-        readable.filter_map(move |keys| scripted(&with_settings_in_tables(&keys, scenario)));
-    Some(readable.chain(versions))
-}
-
-fn remove_empty_tables(table: &mut Document) {
-    for (key, value) in table.clone().entries() {
-        if value.to_document().is_some_and(|inner| inner.keys().next().is_none()) {
-            table.retain(|own| own != key || !OPTIONAL_TABLES.contains(&key));
-        }
-        table.edit_existing_table(key, remove_empty_tables);
-        table.edit_tables(key, remove_empty_tables);
-    }
-}
-
-/// Moves each `[[vary]]` entry into the table that it sets, where a user expects it. An entry stays
-/// if no table can express it, such as a setting for one of several clients.
-fn with_settings_in_tables(keys: &Document, original: &Scenario) -> Document {
-    let mut moved = keys.clone();
-    let mut position = 0;
-    for entry in keys.tables("vary") {
-        let values = entry.list("values");
-        let text = values.first().and_then(Literal::as_str).unwrap_or_default();
-        let is_plain = text.parse::<bool>().is_ok() || text.parse::<f64>().is_ok();
-        let typed = is_plain.then(|| Literal::parse(text, "--set").ok()).flatten();
-        let rest = without_indexes(&moved, "vary", &[position]);
-        let setting = entry.string("setting").unwrap_or_default();
-        let written = typed.into_iter().chain([text.into()]);
-        let mut written = written.filter_map(|value| with_setting(&rest, setting, &value));
-        match written.find(|keys| resolve(keys, original, &[]).is_ok()) {
-            Some(keys) => moved = keys,
-            None => position += 1,
-        }
-    }
-    moved
+    let random = versions.clone().into_iter().filter(|keys| keys.chaos.is_some());
+    let scripted =
+        random.filter_map(|keys| with_scripted_faults(&keys, &replay_of(scenario, &keys)?));
+    Some(scripted.chain(versions))
 }
 
 /// Removes the requirements that are not the goal, because a smaller run may not test them.
-fn keep_requirements_of(goal: &Goal, scenario: &Scenario, keys: &mut Document) {
+fn keep_requirements_of(goal: &Goal, scenario: &Scenario, keys: &mut ScenarioFile) {
     let required = scenario.required.iter();
     let own = required.filter(|guarantee| Some(guarantee.name) == goal.check());
-    keys.set_list("require", own.map(ToString::to_string).collect());
+    keys.require = own.map(ToString::to_string).collect();
 }
 
 /// Returns the scenario's expectation without what it demands or predicts besides the goal. Some
@@ -144,17 +108,4 @@ fn expectations(goal: &Goal, scenario: &Scenario) -> Vec<Expectation> {
         expectations.push(Expectation { is_stated: true, ..own });
     }
     expectations
-}
-
-/// Adds a setting. A switch for an older Kafka behavior goes into `[variants]`, and any other
-/// setting becomes a `[[vary]]` entry with a single value.
-fn add_setting(keys: &mut Document, key: &str, value: &str) {
-    if Variants::ALL.iter().any(|variant| variant.name == key)
-        || key == internal::ALL_REPAIRS
-        || tribunal_model::internal::Repair::from_name(key).is_some()
-    {
-        keys.edit_table("variants", |variants| variants.set(key, value));
-    } else {
-        keys.append("vary", [Document::from_entry("setting", key).with("values", vec![value])]);
-    }
 }

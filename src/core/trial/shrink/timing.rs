@@ -1,10 +1,10 @@
 //! The passes that make a scenario short and its times round.
 
 use super::edits::records::{self, Values};
-use super::edits::timeline::{self, time_of, written};
+use super::edits::timeline::{self};
 use super::passes::ScenarioReducer;
 use crate::config::Profile;
-use crate::scenario::{Document, Scenario};
+use crate::scenario::{Scenario, ScenarioFile};
 use crate::time::{Duration, Instant};
 
 /// The lengths in milliseconds to which a gap is shortened.
@@ -52,9 +52,9 @@ impl Pace {
     }
 
     /// Returns the scenario without what follows the harm, if that scenario is shorter.
-    pub fn until_harm(self, reducer: &ScenarioReducer<'_>) -> Option<Document> {
+    pub fn until_harm(self, reducer: &ScenarioReducer<'_>) -> Option<ScenarioFile> {
         let cut = self.after_harm(reducer)?;
-        let is_shorter = cut.plus(self.tail) < time_of(&reducer.best, "duration")?;
+        let is_shorter = cut.plus(self.tail) < reducer.best.duration.0;
         is_shorter.then(|| timeline::ending_at(&reducer.best, cut, self.tail))
     }
 
@@ -69,10 +69,8 @@ impl Pace {
         let recovery = Instant(scenario.duration.0)..Instant(end.0);
         let probes =
             Vec::from_iter(explanation.sends.iter().filter(|send| recovery.contains(&send.at)));
-        let longer = reducer
-            .best
-            .clone()
-            .with("duration", written(end.max(scenario.duration).plus(self.unit)));
+        let duration = end.max(scenario.duration).plus(self.unit).into();
+        let longer = ScenarioFile { duration, ..reducer.best.clone() };
         let with_probes = records::listed(&longer, &scenario, &probes, Values::Short);
         for candidate in [longer].into_iter().chain(with_probes) {
             let before = reducer.snapshot();
@@ -117,7 +115,7 @@ impl Pace {
     /// the odd time, rather than the fault and all that follows it.
     fn align_first_fault(self, reducer: &mut ScenarioReducer<'_>) {
         let keys = &reducer.best;
-        let fault = keys.tables("faults").filter_map(|fault| time_of(&fault, "at")).min();
+        let fault = timeline::fault_starts(keys).into_iter().min();
         if let Some((fault, &first)) = fault.zip(timeline::points(keys).first()) {
             let distance = Duration(fault.0.next_multiple_of(self.unit.0) - fault.0);
             reducer.accept_first([timeline::with_point(keys, first, first.plus(distance))]);

@@ -17,7 +17,7 @@ use crate::event::{
     ReplicaFact, ShareFact,
 };
 use crate::ids::{BrokerId, LeaderEpoch, ProcessId, TopicPartition};
-use crate::scenario::Document;
+use crate::scenario::file::FaultEntry;
 use crate::sim::host::{RunOptions, Session};
 use crate::time::{Duration, Instant};
 use crate::trial::shrink::{AddedFault, AddedSend, Schedule};
@@ -193,7 +193,7 @@ impl Driver {
     }
 
     /// Adds a fault that starts in the future, and returns its index in the schedule.
-    pub fn add_fault(&mut self, spec: Fault, keys: Option<Document>) -> usize {
+    pub fn add_fault(&mut self, spec: Fault, keys: Option<FaultEntry>) -> usize {
         self.session.world_mut().inject(spec.clone());
         self.min_end =
             self.min_end.max(clock_effects_end(&self.setup.scenario, &spec).unwrap_or_default());

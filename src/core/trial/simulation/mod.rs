@@ -20,7 +20,7 @@ use super::options::CheckSource;
 use super::search::report_failure;
 use super::shrink::{AddedSend, Schedule};
 use crate::check::RunState;
-use crate::scenario::fault_kinds::missing_duration_key;
+use crate::scenario::file::{FaultEntry, Never, Word};
 use crate::scenario::{FaultBuilder, Scenario};
 use crate::time::{Duration, Instant};
 use tribunal_scenario::internal::Effect;
@@ -148,14 +148,16 @@ impl<'a> Simulation<'a> {
     #[track_caller]
     pub fn inject(&mut self, define: impl FnOnce(FaultBuilder) -> FaultBuilder) -> InjectedFault {
         let driver = &mut self.0.driver;
-        let parsed = FaultBuilder::document(define).and_then(|keys| {
+        let parsed = FaultBuilder::entry(define).and_then(|keys| {
             assert!(
-                !keys.has("at") && !keys.has("after"),
+                keys.at.is_none() && keys.after.is_none(),
                 "an injected fault starts now, so it cannot have `at` or `after`"
             );
-            let keys = keys.with("at", driver.now().plus(TICK).since(Instant::ZERO));
-            let complete =
-                keys.clone().with_some("heal", missing_duration_key(&keys).map(|_| "never"));
+            let keys = keys.at(driver.now().plus(TICK).since(Instant::ZERO));
+            let complete = FaultEntry {
+                heal: keys.heal.or(keys.lacks_duration().then_some(Word(Never::Never))),
+                ..keys.clone()
+            };
             Ok((driver.setup.scenario.read_fault(&complete)?, keys))
         });
         let (spec, keys) = match parsed {
@@ -165,8 +167,8 @@ impl<'a> Simulation<'a> {
         let has_target = tribunal_sim::internal::can_fire(driver.session.world(), &spec.action);
         assert!(
             has_target,
-            "the fault `{}` matches no process now; advance the run until its target exists",
-            spec.text
+            "the fault ({}) matches no process now; advance the run until its target exists",
+            spec.description
         );
         let index = driver.add_fault(spec, Some(keys));
         self.advance(TICK);
@@ -188,9 +190,7 @@ impl<'a> Simulation<'a> {
             .faults
             .get(index)
             .filter(|fault| fault.spec.action.effect != Effect::ShutDown);
-        let can_end = fault
-            .and_then(|fault| crate::scenario::fault_kinds::duration_key(fault.keys.as_deref()?))
-            .is_some();
+        let can_end = fault.and_then(|fault| fault.keys.as_ref()?.ending().key()).is_some();
         assert!(
             can_end && self.0.driver.end_fault(index, TICK),
             "this fault cannot be healed, because it is a shutdown or already has an end"

@@ -138,7 +138,7 @@ fn fault_submissions<'a>(faults: &'a [Fault], activity: &Activity) -> Vec<Submis
         {
             // A bounded fault stands for a random command, which may be rejected.
             let name = (!matches!(fault.when, When::Bounded(_)))
-                .then(|| format!("the fault `{}`", fault.text));
+                .then(|| format!("the fault ({})", fault.description));
             submissions.push(Submission { at: *at, command, name });
         }
     }

@@ -24,6 +24,8 @@ pub struct ApplicationEvidence<'a> {
     pub scenario: Option<&'a Scenario>,
     /// The scenario's faults, followed by the faults that were injected during the session.
     pub faults: &'a [Fault],
+    /// The text by which a message names each fault, in the same order.
+    pub fault_names: &'a [String],
     /// The impact of each fault, in the same order.
     pub effects: &'a [FaultEffect],
     /// The ACL, password and token faults that affected no request and no authentication.
@@ -46,6 +48,7 @@ impl<'a> ApplicationEvidence<'a> {
             names,
             scenario: None,
             faults: &[],
+            fault_names: &[],
             effects: &[],
             untried: &[],
             is_cut_short: false,
@@ -236,7 +239,7 @@ impl Verdict {
             findings.struck.contains(fault) && !findings.too_early.contains(fault)
         };
         let between_clusters = evidence.scenario.map(Scenario::link_faults).unwrap_or_default();
-        for (index, fault) in faults::indexed(evidence.faults) {
+        for ((index, fault), name) in faults::indexed(evidence.faults).zip(evidence.fault_names) {
             // A fault on the link between two clusters may affect only the other cluster's
             // messages, so the test of both decides.
             if between_clusters.contains_key(&index) && is_in_time(&index) {
@@ -257,11 +260,10 @@ impl Verdict {
                 }
                 _ => None,
             };
-            let unused = reason.map(|reason| {
-                faults::unused_fault_failure(&fault.text, Harm::FaultNotFired, reason)
-            });
+            let unused = reason
+                .map(|reason| faults::unused_fault_failure(name, Harm::FaultNotFired, reason));
             // A misspelled name or a missing target is more specific than the other reasons.
-            let general = faults::failure(index, fault, &client_summary.activity);
+            let general = faults::failure(index, fault, name, &client_summary.activity);
             let specific = general.clone().filter(|own| own.harm != Harm::FaultNotFired);
             if let Some(failure) = specific.or(unused).or(general) {
                 self.add(failure);

@@ -4,16 +4,13 @@ use super::key::RECOVERY_COMPLETES;
 use super::policy::{Policy, Selector};
 use super::{RunEvidence, Standing};
 use crate::check::{CheckId, CheckResult, Counts, Harm};
+use crate::scenario::internal::limits_consumption;
 use crate::scenario::internal::{
-    allowed_harms, demands_predictions, has_added_faults, nearest_expectation, with_expectation,
+    allowed_harms, demands_predictions, has_added_faults, nearest_expectation,
 };
-use crate::scenario::{Comparison, CountSpec, Expectation, Scenario, ScenarioError};
+use crate::scenario::{Expectation, Scenario};
 use crate::trial::is_violated;
 use tribunal_checks::internal::Debtor;
-
-/// The counters of consumed records. A scenario that sets an upper limit for one of them states how
-/// many records are skipped.
-const CONSUMED_COUNTS: [&str; 2] = ["processed", "reads"];
 
 /// Returns the expectation by which a run is evaluated.
 ///
@@ -32,33 +29,6 @@ pub(super) fn for_run(scenario: &Scenario, checks: &[CheckResult], counts: &Coun
         expectation.counts.clear();
     }
     expectation
-}
-
-/// Returns the `[expect]` table for a file that includes the scenario's options. A run of that file
-/// has no options, so the table must not demand a prediction that was written for another run.
-pub(in crate::trial) fn for_file(scenario: &Scenario) -> Expectation {
-    let mut expectation = nearest_expectation(scenario).clone();
-    if has_predictions(&expectation) && !demands_predictions(scenario) {
-        expectation.may_violate.append(&mut expectation.violated);
-        drop_counts(&mut expectation);
-    }
-    expectation
-}
-
-/// Removes the expected counts, but keeps allowing the skips that they predict.
-pub(in crate::trial) fn drop_counts(expectation: &mut Expectation) {
-    let predicts_skips = expectation.counts.iter().any(limits_consumption);
-    if predicts_skips && !expectation.allow.contains(&Harm::Skipped) {
-        expectation.allow.push(Harm::Skipped);
-    }
-    expectation.counts.clear();
-}
-
-/// Returns a scenario whose text alone has the runs and the requirements of `scenario`.
-pub fn self_contained(scenario: &Scenario) -> Result<Scenario, ScenarioError> {
-    let expectation = for_file(scenario);
-    let saved = scenario.with_settings_in_text()?;
-    if saved.expect == expectation { Ok(saved) } else { with_expectation(&saved, &expectation) }
 }
 
 pub(super) fn has_predictions(expectation: &Expectation) -> bool {
@@ -194,11 +164,6 @@ fn predicts_unread(expectation: &Expectation, counts: &Counts) -> bool {
     all_consumed.processed = counts.acked;
     all_consumed.reads = counts.acked;
     expectation.counts.iter().any(|count| limits_consumption(count) && !count.is_met(&all_consumed))
-}
-
-fn limits_consumption(count: &CountSpec) -> bool {
-    CONSUMED_COUNTS.contains(&count.count.as_str())
-        && matches!(count.comparison, Comparison::Less | Comparison::AtMost | Comparison::Equal)
 }
 
 /// Returns the name and a description of each counter in `counts` that does not meet the

@@ -42,8 +42,13 @@ pub(super) fn unused_fault_failure(fault: &str, kind: Harm, reason: &str) -> Fin
 
 /// Returns a failure if a fault never fired, matched no process or names a group that no client
 /// used.
-pub(super) fn failure(index: FaultIndex, fault: &Fault, activity: &Activity) -> Option<Finding> {
-    let fail = |kind, reason: &str| Some(unused_fault_failure(&fault.text, kind, reason));
+pub(super) fn failure(
+    index: FaultIndex,
+    fault: &Fault,
+    name: &str,
+    activity: &Activity,
+) -> Option<Finding> {
+    let fail = |kind, reason: &str| Some(unused_fault_failure(name, kind, reason));
     if let Some(reason) = unknown_group(fault, activity) {
         return fail(Harm::UnknownGroup, &reason);
     }

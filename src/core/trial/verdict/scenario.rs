@@ -81,7 +81,12 @@ impl Verdict {
         verdict.add_damage(client_summary, &scenario.consumers);
         verdict.add_expectation(evidence, expectation);
         for (index, fault) in faults::indexed(&scenario.faults) {
-            if let Some(failure) = faults::failure(index, fault, &client_summary.activity) {
+            if let Some(failure) = faults::failure(
+                index,
+                fault,
+                &fault.description.to_string(),
+                &client_summary.activity,
+            ) {
                 verdict.add(failure);
             }
         }

@@ -2,7 +2,6 @@
 
 use crate::history::{Acknowledgment, History};
 use crate::narration::capitalized;
-use crate::narration::fault::event_text;
 use crate::view::{AckedRecord, PartitionView, View};
 use tribunal_model::event::{
     Acks, BatchFacts, ClientFact, ControllerFact, CrashKind, Event, Fact, FaultFact, KeyEncoding,
@@ -30,7 +29,7 @@ pub(super) fn describe(
     let (history, _) = events.split_at(events.partition_point(|it| it.step <= event.step));
     let ctx = ExplanationContext { event, names, before, after, history };
     let plain = || {
-        let summary = event_text(event, names, events).words;
+        let summary = event.text(names, events).words;
         match event.process {
             _ if matches!(
                 event.fact,

@@ -8,7 +8,6 @@ mod group;
 mod quorum;
 mod storage;
 
-use super::fault::event_text;
 use crate::cause;
 use crate::cursor::Cursor;
 use crate::find;
@@ -60,7 +59,7 @@ pub fn explain(events: &[Event], names: &Names, cursor: &Cursor, step: Step) -> 
         let other = event_at(events, other)?;
         let elapsed =
             if other.step < step { event.at.since(other.at) } else { other.at.since(event.at) };
-        let EventText { words: description, .. } = event_text(other, names, events);
+        let EventText { words: description, .. } = other.text(names, events);
         let description = if other.process == ProcessId::World {
             description
         } else {

@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use tribunal_core::config::Profile;
 use tribunal_core::ids::BrokerId;
 use tribunal_core::internal::Repair;
 use tribunal_core::live::{ClusterDefinition, Live};
-use tribunal_core::scenario::{Document, Scenario};
+use tribunal_core::scenario::file::{ClusterTable, Time, Word, config};
+use tribunal_core::scenario::{Scenario, ScenarioFile};
 use tribunal_core::time::{self, Timestamp};
 use tribunal_serve::internal::{MemoryConnection, MemoryNetwork};
 
@@ -30,22 +32,21 @@ impl Simulated {
     /// Starts a cluster with at most one repair.
     pub fn start(script: &Script, repair: Option<Repair>) -> Self {
         let brokers = script.subject.brokers;
-        let mut config = Document::default();
-        for (key, value) in script.broker_settings() {
-            config.set(key, value);
-        }
-        let cluster = Document::from_entry("brokers", i64::from(brokers))
-            .with("controllers", 1)
-            .with("config", config);
-        let mut values = Document::from_entry("name", "differential")
-            .with("duration", "1h")
-            .with("profile", "kafka")
-            .with("cluster", cluster);
-        if let Some(repair) = repair {
-            values.set("variants", Document::from_entry(repair.name(), "on"));
-        }
+        let mut file = ScenarioFile {
+            name: "differential".to_owned(),
+            duration: Time(time::Duration::from_secs(3600)),
+            profile: Some(Word(Profile::Kafka)),
+            cluster: ClusterTable {
+                brokers: u16::try_from(brokers).expect("a subject has a few brokers"),
+                controllers: Some(1),
+                config: config(script.broker_settings()),
+                ..ClusterTable::default()
+            },
+            ..ScenarioFile::default()
+        };
+        file.variants.extend(repair.map(|repair| (repair.name().to_owned(), "on".to_owned())));
         let start = || {
-            let scenario = Scenario::from_document(&values, 1, "differential")?;
+            let scenario = Scenario::from_value(&file, "differential")?;
             let (cluster, _) =
                 ClusterDefinition::served(Some(&scenario), Timestamp(1_800_000_000_000))?;
             Live::start_cluster(0, cluster)
@@ -96,7 +97,7 @@ impl Cluster for Simulated {
     }
 
     fn inject(&mut self, fault: Fault, broker: i32) {
-        let (action, duration_key) = match fault {
+        let (action, is_open) = match fault {
             Fault::Reconnect => {
                 let cut = self.cuts.remove(&broker).expect("the broker is isolated");
                 return self.live.end_fault(cut);
@@ -104,11 +105,11 @@ impl Cluster for Simulated {
             Fault::Isolate => {
                 let others = (1..=self.brokers).filter(|other| *other != broker);
                 let others: Vec<String> = others.map(|other| format!("b{other}")).collect();
-                (format!("cut = ['b{broker}', {others:?}]"), Some("heal-after"))
+                (format!("cut = ['b{broker}', {others:?}]"), true)
             }
-            _ => (format!("{} = 'b{broker}'", fault.name()), None),
+            _ => (format!("{} = 'b{broker}'", fault.name()), false),
         };
-        let injected = self.live.fault(&action, duration_key).expect("the fault is valid");
+        let injected = self.live.fault(&action, is_open).expect("the fault is valid");
         if fault == Fault::Isolate {
             self.cuts.insert(broker, injected.number);
         }

@@ -28,7 +28,7 @@ pub fn print(exhibit: &Exhibit) -> Result<(), Problem> {
     }
     output::line("\nFaults")?;
     for fault in &scenario.faults {
-        output::line(&format!("  {}", fault.text))?;
+        output::line(&format!("  {}", fault.description))?;
     }
     output::line("\nResults with the same seed and the same faults")?;
     output::line(&side_by_side(exhibit))?;

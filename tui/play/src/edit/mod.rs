@@ -7,16 +7,16 @@ mod clients;
 pub(crate) mod transactions;
 
 use tribunal_core::error::ErrorCode;
-use tribunal_core::event::is_internal;
+use tribunal_core::event::{TransactionCall, is_internal};
 use tribunal_core::ids::{BrokerId, ProcessId, TopicPartition};
-use tribunal_core::scenario::fault_kinds::FaultKind;
-use tribunal_core::scenario::{Document, Literal};
+use tribunal_core::scenario::file::{AdminEntry, FaultEntry, Never, Word};
+use tribunal_core::scenario::internal::{ClockOffset, Effect};
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::view::ProcessState;
 
 use crate::action::{Action, topic_keys};
 use crate::cluster_state::{ClusterState, Participant, target_replicas};
-use crate::plan::{BROKERS_MAX, Plan, time_value};
+use crate::plan::{BROKERS_MAX, Plan};
 use crate::setting::{COMPACT, Setting};
 
 /// The number of partitions up to which the user can add partitions.
@@ -82,8 +82,12 @@ impl Editor<'_> {
             Action::Send { producer, key } => return self.send(producer, key, true),
             Action::SendTombstone { producer, key } => return self.send(producer, key, false),
             Action::BeginTransaction(producer) => return self.begin_transaction(producer),
-            Action::CommitTransaction(producer) => self.call(&self.find(producer)?.id, "commit"),
-            Action::AbortTransaction(producer) => self.call(&self.find(producer)?.id, "abort"),
+            Action::CommitTransaction(producer) => {
+                self.call(&self.find(producer)?.id, TransactionCall::Commit);
+            }
+            Action::AbortTransaction(producer) => {
+                self.call(&self.find(producer)?.id, TransactionCall::Abort);
+            }
             Action::StartLoad(rate) => self.start_load(*rate),
             Action::StopLoad => self.stop_loads(|_| true),
             Action::AddProducer => return self.add_producer(),
@@ -101,29 +105,27 @@ impl Editor<'_> {
                 ProcessId::Broker(broker) => return self.remove_broker(broker),
                 _ => self.remove_clients(|it| it.name == *name),
             },
-            Action::Crash(name) => self.fault(self.at, "crash", self.find(name)?.id),
-            Action::ReplaceDisk(name) => self.fault(self.at, "replace-disk", self.find(name)?.id),
+            Action::Crash(name) => self.fault(self.at, &Effect::Crash, self.find(name)?.id),
+            Action::ReplaceDisk(name) => {
+                self.fault(self.at, &Effect::ReplaceDisk, self.find(name)?.id);
+            }
             Action::Restart(name) => return self.restart(name),
-            Action::Pause(name) => self.open_ended_fault("pause", self.find(name)?.id.into()),
+            Action::Pause(name) => {
+                self.open_ended_fault(FaultEntry::on(&Effect::Pause, self.find(name)?.id));
+            }
             Action::Resume(name) => self.end_faults(name, true)?,
             Action::Cut { process, peers } => {
                 let peers = peers
                     .iter()
                     .map(|peer| Ok(self.find(peer)?.id))
                     .collect::<Result<Vec<_>, String>>()?;
-                self.open_ended_fault(
-                    "cut",
-                    vec![Literal::from(self.find(process)?.id), peers.into()].into(),
-                );
+                let cut = Effect::Cut { one_way: false, flap: None };
+                self.open_ended_fault(FaultEntry::between(&cut, self.find(process)?.id, peers));
             }
             Action::Heal(name) => self.end_faults(name, false)?,
             Action::SkewClock { process, seconds } => {
-                let (process, by) = (self.find(process)?.id, format!("{seconds}s"));
-                self.fault(
-                    self.at,
-                    "clock-jump",
-                    Document::from_entry("process", process).with("by", by),
-                );
+                let by = ClockOffset { us: i64::from(*seconds).saturating_mul(1_000_000) };
+                self.fault(self.at, &Effect::ClockJump { by }, self.find(process)?.id);
             }
             Action::Set(setting, value) if self.cluster.setting(*setting) == *value => {
                 return Err(format!("The value of {} is already {value}.", setting.name()));
@@ -158,33 +160,24 @@ impl Editor<'_> {
         self.cluster.find(name).ok_or_else(|| format!("There is no process named {name}."))
     }
 
-    fn fault(&mut self, at: Instant, key: &str, value: impl Into<Literal>) {
-        self.plan
-            .values
-            .append("faults", [Document::from_entry("at", time_value(at)).with(key, value)]);
+    fn fault(&mut self, at: Instant, effect: &Effect, target: String) {
+        let fault = FaultEntry { at: Some(at.into()), ..FaultEntry::on(effect, target) };
+        self.plan.values.faults.push(fault);
     }
 
     /// Adds a fault that lasts until [`Editor::end_faults`] gives it a duration.
-    fn open_ended_fault(&mut self, key: &str, value: Literal) {
-        self.plan.values.append(
-            "faults",
-            [Document::from_entry("at", time_value(self.at))
-                .with(key, value)
-                .with("heal", "never")],
-        );
+    fn open_ended_fault(&mut self, mut fault: FaultEntry) {
+        fault.at = Some(self.at.into());
+        fault.heal = Some(Word(Never::Never));
+        self.plan.values.faults.push(fault);
     }
 
     fn end_faults(&mut self, name: &str, is_pause: bool) -> Result<(), String> {
         let faults = self.cluster.open_ended_faults(self.find(name)?.process, is_pause);
         for (index, started) in &faults {
-            self.plan.values.edit_table_at("faults", *index, |fault| {
-                let Some(key) = FaultKind::from_document(fault).and_then(|kind| kind.ending.key())
-                else {
-                    return;
-                };
-                fault.remove("heal");
-                fault.set(key, time_value(Instant(self.at.since(*started).0)));
-            });
+            if let Some(fault) = self.plan.values.faults.get_mut(*index) {
+                fault.set_duration(Some(self.at.since(*started)));
+            }
         }
         if faults.is_empty() {
             Err("The scenario has scripted this fault, so only the scenario can end it.".to_owned())
@@ -194,9 +187,7 @@ impl Editor<'_> {
     }
 
     fn admin(&mut self, command: String) {
-        self.plan
-            .values
-            .append("admin", [Document::from_entry("at", time_value(self.at)).with("do", command)]);
+        self.plan.values.admin.push(AdminEntry { at: self.at.into(), r#do: command });
     }
 
     fn add_partition(&mut self) -> Outcome {
@@ -239,7 +230,7 @@ impl Editor<'_> {
         self.plan.removed_brokers = self.plan.removed_brokers.without(broker);
         self.plan.used_spares =
             self.plan.used_spares.max((broker.0 + 1).saturating_sub(first_spare));
-        self.fault(self.at, "restart", broker.to_string());
+        self.fault(self.at, &Effect::Restart, broker.to_string());
         Ok(format!(
             "{broker} starts without any replica, because Kafka does not move partitions to a new \
              broker automatically."
@@ -274,7 +265,7 @@ impl Editor<'_> {
         }
         check_factor(1, others.len())?;
         self.plan.removed_brokers = self.plan.removed_brokers.with(broker);
-        self.fault(self.at.plus(DECOMMISSION_TIME), "shutdown", broker.to_string());
+        self.fault(self.at.plus(DECOMMISSION_TIME), &Effect::ShutDown, broker.to_string());
         Ok(format!(
             "The replicas of {broker} are reassigned to other brokers, and then {broker} shuts \
              down."

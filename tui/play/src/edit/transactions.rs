@@ -3,13 +3,16 @@
 //! The calls are entries in the producer's `do` list, so the state of a transaction follows from
 //! the scenario, also in a saved file.
 
+use tribunal_core::config::ProducerConfig;
 use tribunal_core::event::{Acks, TransactionCall};
-use tribunal_core::scenario::{Document, ProducerSpec};
+use tribunal_core::scenario::ProducerSpec;
+use tribunal_core::scenario::file::{ProducerCall, Word};
+use tribunal_core::scenario::internal::Effect;
 use tribunal_core::time::Duration;
 
+use super::clients::set_key;
 use super::{Editor, Outcome};
 use crate::cluster_state::ClusterState;
-use crate::plan::time_value;
 
 /// The time between two calls of one action, which keeps the calls in order.
 const CALL_GAP: Duration = Duration(10);
@@ -67,10 +70,11 @@ impl ClusterState<'_> {
 impl Editor<'_> {
     /// Adds a call to the transaction API after the action's earlier edits, and before its later
     /// ones.
-    pub(super) fn call(&mut self, id: &str, call: &str) {
-        let entry =
-            Document::from_entry("at", time_value(self.at.plus(CALL_GAP))).with("call", call);
-        self.plan.edit_client("producers", id, |table| table.append("do", [entry]));
+    pub(super) fn call(&mut self, id: &str, call: TransactionCall) {
+        let at = self.at.plus(CALL_GAP).into();
+        if let Some(producer) = self.plan.producer_mut(id) {
+            producer.r#do.push(ProducerCall { at, call: Word(call), offsets: None });
+        }
         self.at = self.at.plus(CALL_GAP).plus(CALL_GAP);
     }
 
@@ -89,15 +93,14 @@ impl Editor<'_> {
         let needs_restart = self.cluster.transaction_phase(producer) != Phase::Ready;
         if let Some(old) = self.cluster.producers().find(|it| needs_restart && it.name == producer)
         {
-            let mut table = self.shared_keys(old);
-            table.edit_table("config", |config| {
-                config.set("transactional.id", transactional_id(producer));
-            });
+            let mut table = self.producer_like(old);
+            let key = ProducerConfig::KEY.transactional_id;
+            set_key(&mut table.config, key, &transactional_id(producer));
             self.close(old);
-            id = self.start(("producers", producer), table, None, self.at);
-            self.call(&id, "init");
+            id = self.start_producer(producer, table);
+            self.call(&id, TransactionCall::Init);
         }
-        self.call(&id, "begin");
+        self.call(&id, TransactionCall::Begin);
         Ok(id)
     }
 
@@ -116,12 +119,12 @@ impl Editor<'_> {
 
     pub(super) fn restart(&mut self, name: &str) -> Outcome {
         let id = self.find(name)?.id;
-        self.fault(self.at, "restart", id.as_str());
+        self.fault(self.at, &Effect::Restart, id.clone());
         if matches!(self.cluster.transaction_phase(name), Phase::Scripted | Phase::NotTransactional)
         {
             return Ok(String::new());
         }
-        self.call(&id, "init");
+        self.call(&id, TransactionCall::Init);
         Ok(format!(
             "{name} calls initTransactions(), which aborts any transaction that it left open."
         ))

@@ -6,7 +6,6 @@ use tribunal_core::event::{Names, QuorumRole, counted};
 use tribunal_core::ids::{ProcessId, TopicPartition};
 use tribunal_core::sorted::StableSort;
 use tribunal_core::trace::View;
-use tribunal_core::trace::narration::fault::FaultSentence;
 use tribunal_core::trace::view::{
     FencingState, PartitionView, ProcessState, ProcessView, ReplicaView, Role, RoleStatus,
 };
@@ -36,13 +35,8 @@ pub(super) fn draw(
         Some(ObjectId::Partition(id)) => (run.flow.names.partition(id), partition(run, id)),
         None | Some(ObjectId::Group(_)) => ("Cluster".to_owned(), Vec::new()),
     };
-    let faults = run
-        .view
-        .faults()
-        .iter()
-        .rev()
-        .take(3)
-        .map(|fault| FaultSentence::new(&run.flow.names.fault(*fault), None).sentence());
+    let faults =
+        run.view.faults().iter().rev().take(3).map(|fault| run.flow.names.fault(*fault).sentence());
     paragraphs.extend(
         faults
             .filter(|_| !footer.is_empty())

@@ -8,7 +8,6 @@ use tribunal_core::event::{Event, counted};
 use tribunal_core::ids::{ProcessId, Step};
 use tribunal_core::time::Instant;
 use tribunal_core::trace::cause::causal_chain;
-use tribunal_core::trace::narration::fault::event_text;
 use tribunal_core::trial::diagnosis::Incident;
 
 use super::canvas::{Pane, width};
@@ -145,7 +144,7 @@ fn rows(model: &Model) -> Vec<Row> {
         } else {
             recording.names.process(cause.process)
         };
-        let text = format!("{subject} {}", event_text(cause, &recording.names, events).words);
+        let text = format!("{subject} {}", cause.text(&recording.names, events).words);
         rows.push(Row::for_step(
             if index == 0 { "After" } else { "" },
             (Some(cause.step), cause.at),

@@ -290,7 +290,9 @@ pub fn names(original: &Recording, forked: &Recording) -> [String; 2] {
     // List the settings in the order in which the user tried them.
     before.reverse();
     after.reverse();
-    after.extend(forked.faults.iter().skip(original.faults.len()).map(|fault| fault.text.clone()));
+    after.extend(
+        forked.faults.iter().skip(original.faults.len()).map(|fault| fault.description.to_string()),
+    );
     after.extend(forked.pins.iter().skip(original.pins.len()).map(|pin| forked.pin_text(pin)));
     [if before.is_empty() { original_label() } else { before.join("; ") }, after.join("; ")]
 }

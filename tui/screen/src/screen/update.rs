@@ -363,7 +363,7 @@ fn save(model: &mut Model) {
             Some("there are no changes to save; press f to try a setting or a fault".to_owned());
         return;
     };
-    match tribunal_core::internal::self_contained(scenario) {
+    match scenario.as_one_file(scenario.seed) {
         Ok(saved) => {
             model.effect = Some(ScreenEffect::Save {
                 name: format!("{}-fork", scenario.name),

@@ -150,7 +150,7 @@ fn forward_faults<S: ClusterState>(
             // The fault definition was parsed successfully for this cluster. Each cluster knows the
             // other's name, so the definition is valid in both clusters.
             other.push(Some(Box::new(move |state: &mut S| {
-                drop(state.session().live().fault(&keys, None));
+                drop(state.session().live().inject(keys, false));
             })));
         }
     })

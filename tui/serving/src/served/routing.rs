@@ -4,13 +4,13 @@
 use std::path::Path;
 
 use tribunal_console::files::quoted;
-use tribunal_core::scenario::Document;
-use tribunal_core::scenario::fault_kinds::{FaultKind, TargetSyntax};
+use tribunal_core::scenario::fault_kinds::{FaultKind, Sides};
 use tribunal_core::sorted::SortedSet;
 
 use crate::prompt::split_words;
 
 use crate::pair::file_for_cluster;
+use tribunal_core::scenario::file::FaultEntry;
 
 /// The commands that have the same effect in either cluster.
 const GLOBAL_COMMANDS: [&str; 5] = ["wait", "step", "help", "quit", "exit"];
@@ -56,8 +56,10 @@ impl Router {
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
         let to_both = || Ok(Route::Each(vec![(0, line.to_owned()), (1, line.to_owned())]));
         let kind = words.first().copied().and_then(fault_kind);
-        let (syntax, is_link) =
-            (kind.map(|kind| kind.targets), kind.is_some_and(FaultKind::is_link));
+        let is_link = kind.is_some_and(FaultKind::is_link);
+        let is_on_processes = kind.is_some_and(|kind| kind.sides == Sides::One);
+        // These commands have one target, which is followed by a value.
+        let is_on_clock = matches!(words.first(), Some(&"skew" | &"drift"));
         match words[..] {
             [] => Ok(Route::One(0, line.to_owned())),
             [command, ..] if GLOBAL_COMMANDS.contains(&command) => {
@@ -74,16 +76,14 @@ impl Router {
                 Ok(Route::Each(self.names.iter().map(line).enumerate().collect()))
             }
             [command, ref targets @ ..]
-                if syntax == Some(TargetSyntax::Value) && !targets.is_empty() =>
+                if is_on_processes && !is_on_clock && !targets.is_empty() =>
             {
                 self.route_to_processes(command, targets)
             }
             [_, a, b, ..] if is_link && self.index_of(a).and(self.index_of(b)).is_some() => {
                 to_both()
             }
-            _ if is_link || matches!(syntax, Some(TargetSyntax::Field(_))) => {
-                self.route_to_one_cluster(line, &words)
-            }
+            _ if is_link || is_on_clock => self.route_to_one_cluster(line, &words),
             _ => self
                 .by_address(&words)
                 .map(|index| Route::One(index, line.to_owned()))
@@ -94,19 +94,36 @@ impl Router {
     /// Routes a fault that is given as the keys of a `[[faults]]` table.
     pub fn route_fault(&self, keys: &str) -> Result<Vec<(usize, String)>, String> {
         let [west, east] = &self.names;
-        let mut fault = Document::parse(keys, "fault").map_err(|error| error.message)?;
-        let is_link = FaultKind::from_document(&fault).is_some_and(FaultKind::is_link);
+        let mut fault = FaultEntry::parse(keys, "fault").map_err(|error| error.message)?;
+        let is_link = fault.kind().is_some_and(FaultKind::is_link);
         // Any string can name the cluster, because some faults have no targets, as in
         // `response = "west/Produce=drop"`.
         let (mut prefixes, mut clusters) = (SortedSet::new(), SortedSet::new());
-        fault.change_strings(|_, text| {
+        let mut remove_prefix = |text: &mut String| {
             clusters.extend(self.index_of(text));
-            let (index, rest) = self.split(text)?;
-            prefixes.insert(index);
-            Some(rest.to_owned())
-        });
+            if let Some((index, rest)) = self.split(text) {
+                prefixes.insert(index);
+                *text = rest.to_owned();
+            }
+        };
+        fault.sides_mut().into_iter().flatten().for_each(&mut remove_prefix);
+        let FaultEntry {
+            after,
+            response,
+            revoke,
+            change_password,
+            renew_certificate,
+            token_outage,
+            admin,
+            ..
+        } = &mut fault;
+        let texts =
+            [after, response, revoke, change_password, renew_certificate, token_outage, admin];
+        texts.into_iter().flatten().for_each(remove_prefix);
         match (&Vec::from_iter(prefixes)[..], &Vec::from_iter(clusters)[..]) {
-            ([index], _) | ([], [index]) => Ok(vec![(*index, fault.text().to_owned())]),
+            ([index], _) | ([], [index]) => {
+                Ok(vec![(*index, fault.to_toml().trim_end().to_owned())])
+            }
             ([], [_, _]) if is_link => Ok(vec![(0, keys.to_owned()), (1, keys.to_owned())]),
             _ => Err(format!(
                 "a fault must target one cluster or the link between the clusters, as in crash = \

@@ -20,6 +20,7 @@ use super::error::CommandError;
 use super::formatter::{Formatter, RecordSource};
 use super::members;
 use super::options::{AllowedOptions, Options};
+use tribunal_core::scenario::file::{LogEnd, Position, PositionTable, Word};
 
 /// The time limit for a consumer to reach the end of a topic. This limit exceeds the session
 /// timeouts of brokers and group members, so the consumer has time to find a new leader or take
@@ -281,8 +282,8 @@ pub(super) fn consumer(
         ));
     }
     let start = match (request.offset.as_deref(), request.from_beginning) {
-        (Some("earliest"), _) | (None, true) => "\"beginning\"".to_owned(),
-        (Some("latest"), _) | (None, false) => "\"end\"".to_owned(),
+        (Some("earliest"), _) | (None, true) => Position::End(Word(LogEnd::Beginning)),
+        (Some("latest"), _) | (None, false) => Position::End(Word(LogEnd::End)),
         (Some(offset), _) => {
             let valid = "Valid values are 'earliest', 'latest', or a non-negative long.";
             let error_message = |_| {
@@ -291,10 +292,11 @@ pub(super) fn consumer(
                 ))
             };
             let offset: u64 = offset.parse().map_err(error_message)?;
+            let offset = Some(i64::try_from(offset).unwrap_or(i64::MAX));
             if request.partition.is_none() {
                 return Err(CommandError::invalid("--offset requires --partition"));
             }
-            format!("{{ offset = {offset} }}")
+            Position::At(PositionTable { offset, timestamp: None })
         }
     };
     let has_group = request.group.is_some();

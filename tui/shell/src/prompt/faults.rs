@@ -9,8 +9,8 @@ use std::fmt;
 use tribunal_core::error::ErrorCode;
 use tribunal_core::ids::{BrokerId, ProcessId};
 use tribunal_core::live::{InjectionResult, Live};
-use tribunal_core::scenario::fault_kinds::{Ending, FaultKind};
-use tribunal_core::scenario::{Document, Literal, ResponseFault};
+use tribunal_core::scenario::ResponseFault;
+use tribunal_core::scenario::fault_kinds::Ending;
 use tribunal_core::sorted::SortedMap;
 use tribunal_core::time::Duration;
 
@@ -19,6 +19,10 @@ use super::commands::{LineAction, usage_error};
 use super::error::CommandError;
 use super::options::{AllowedOptions, Options};
 use super::times::in_one_unit;
+use tribunal_core::scenario::file::{
+    ClockDrift, ClockJump, FaultEntry, LinkDelay, LinkShare, OneOrMore, Scalar,
+};
+use tribunal_core::scenario::internal::Effect;
 
 /// A fault that stays active until a command ends it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,12 +78,17 @@ pub(super) fn process_fault(
         let (live, names) = (&mut cluster.live, targets.join(", "));
         let is_restart = kind == "restart";
         // Do not add a fault to the session if it would have no effect.
-        let fault = Document::from_entry(kind, list(&targets));
+        let effect = match kind {
+            "crash" => Effect::Crash,
+            "power-off" => Effect::PowerOff,
+            _ => Effect::Restart,
+        };
+        let fault = FaultEntry::on(&effect, targets.clone());
         let matched = live.targets_of(fault.clone()).unwrap_or_default().concat();
         if all_in_state(live, &matched, is_restart) {
             return Ok(format!("{names}: already {}", if is_restart { "up" } else { "down" }));
         }
-        let injected = start(live, fault, None)?;
+        let injected = start(live, fault, false)?;
         if is_restart {
             restart_after_shutdown(live, &injected)?;
         }
@@ -129,7 +138,7 @@ pub(super) fn stop_servers(options: &Options) -> Result<LineAction, CommandError
     let targets = targets("stop", options)?;
     LineAction::run(move |cluster| {
         let (live, names) = (&mut cluster.live, targets.join(", "));
-        let fault = Document::from_entry("shutdown", list(&targets));
+        let fault = FaultEntry::on(&Effect::ShutDown, targets.clone());
         let mut matched = live.targets_of(fault.clone()).unwrap_or_default();
         if all_in_state(live, &matched.concat(), false) {
             return Ok(format!("{names}: already down"));
@@ -144,11 +153,11 @@ pub(super) fn stop_servers(options: &Options) -> Result<LineAction, CommandError
         }
         if stages.len() > 1 {
             for stage in stages.values() {
-                start(live, Document::from_entry("shutdown", list(&names_of(live, stage))), None)?;
+                start(live, FaultEntry::on(&Effect::ShutDown, names_of(live, stage)), false)?;
                 wait_for_shutdown(live, stage)?;
             }
         } else {
-            matched = start(live, fault, None)?.matched;
+            matched = start(live, fault, false)?.matched;
             wait_for_shutdown(live, &matched.concat())?;
         }
         let labels = targets
@@ -179,7 +188,7 @@ fn restart_after_shutdown(live: &mut Live, injected: &InjectionResult) -> Result
     let stopping = shutting_down(live, &injected.matched.concat());
     if !stopping.is_empty() {
         wait_for_shutdown(live, &stopping)?;
-        start(live, Document::from_entry("restart", list(&names_of(live, &stopping))), None)?;
+        start(live, FaultEntry::on(&Effect::Restart, names_of(live, &stopping)), false)?;
     }
     Ok(())
 }
@@ -203,7 +212,7 @@ fn names_of(live: &Live, processes: &[ProcessId]) -> Vec<String> {
 pub(super) fn pause(options: &mut Options) -> Result<LineAction, CommandError> {
     let targets = targets("pause", options)?;
     let (fault, description) =
-        (Document::from_entry("pause", list(&targets)), format!("pause {}", targets.join(", ")));
+        (FaultEntry::on(&Effect::Pause, targets.clone()), format!("pause {}", targets.join(", ")));
     let sides = vec![Side { targets, processes: Vec::new() }];
     start_open_ended(fault, sides, description)
 }
@@ -227,9 +236,12 @@ pub(super) fn partition_link(options: &mut Options) -> Result<LineAction, Comman
     let arrow = if one_way { "->" } else { "|" };
     let interval_text =
         every.map_or_else(String::new, |every| format!(", on and off every {every}"));
-    let fault = Document::from_entry("cut", vec![side(&a), side(&b)])
-        .with_some("one-way", one_way.then_some(true));
-    let fault = fault.with_some("flap-every", every.map(in_one_unit));
+    let fault = FaultEntry {
+        cut: Some([side(&a), side(&b)]),
+        one_way: one_way.then_some(true),
+        flap_every: every.map(time).transpose()?,
+        ..FaultEntry::default()
+    };
     let description = format!("cut {a} {arrow} {b}{interval_text}");
     start_open_ended(fault, vec![Side::new(&a), Side::new(&b)], description)
 }
@@ -237,14 +249,14 @@ pub(super) fn partition_link(options: &mut Options) -> Result<LineAction, Comman
 pub(super) fn loss(options: &mut Options) -> Result<LineAction, CommandError> {
     let [from, to, percent] = options.words()[..] else { return Err(usage_error("loss")) };
     let (from, to, percent) = (server_names(from), server_names(to), percent.trim_end_matches('%'));
-    // TOML also accepts `inf` and `1e9`, which are not valid percentages in a scenario.
-    let is_decimal = percent.chars().all(|ch| ch.is_ascii_digit() || ch == '.');
-    let Some(number) = Literal::parse(percent, "loss").ok().filter(|_| is_decimal) else {
+    let Ok(share) = Scalar::new(&percent).try_into() else {
         return Err(CommandError::invalid(format!(
-            "invalid percentage `{percent}`: expected a value such as 10%"
+            "invalid percentage `{percent}`: expected a value from 0% to 100%, such as 10%"
         )));
     };
-    let fault = Document::from_entry("loss", link(&from, &to).with("percent", number));
+    let loss =
+        LinkShare { from: side(&from), to: side(&to), percent: share, api: None, responses: None };
+    let fault = FaultEntry { loss: Some(loss), ..FaultEntry::default() };
     let description = format!("loss {from} -> {to} {percent}%");
     start_open_ended(fault, vec![Side::new(&from), Side::new(&to)], description)
 }
@@ -256,10 +268,15 @@ pub(super) fn delay(options: &mut Options) -> Result<LineAction, CommandError> {
         _ => return Err(usage_error("delay")),
     };
     let (from, to) = (server_names(from), server_names(to));
-    let fault = Document::from_entry(
-        "delay",
-        link(&from, &to).with("by", in_one_unit(by)).with_some("up-to", max.map(in_one_unit)),
-    );
+    let delay = LinkDelay {
+        from: side(&from),
+        to: side(&to),
+        by: time(by)?,
+        up_to: max.map(time).transpose()?,
+        api: None,
+        responses: None,
+    };
+    let fault = FaultEntry { delay: Some(delay), ..FaultEntry::default() };
     let description = format!(
         "delay {from} -> {to} {by}{}",
         max.map_or_else(String::new, |max| format!(" to {max}"))
@@ -270,12 +287,13 @@ pub(super) fn delay(options: &mut Options) -> Result<LineAction, CommandError> {
 pub(super) fn response_fault(options: &mut Options) -> Result<LineAction, CommandError> {
     let [text] = options.words()[..] else { return Err(usage_error("response")) };
     let spec = ResponseFault::read(text).map_err(CommandError::invalid)?;
-    let (fault, description) = (Document::from_entry("response", text), format!("response {text}"));
+    let fault = FaultEntry { response: Some(text.to_owned()), ..FaultEntry::default() };
+    let description = format!("response {text}");
     if spec.times.is_none() {
         return start_open_ended(fault, Vec::new(), description);
     }
     LineAction::run(move |cluster| {
-        start(&mut cluster.live, fault, None)?;
+        start(&mut cluster.live, fault, false)?;
         Ok(format!("{}  {description}", cluster.live.now()))
     })
 }
@@ -283,12 +301,10 @@ pub(super) fn response_fault(options: &mut Options) -> Result<LineAction, Comman
 pub(super) fn skew(options: &mut Options) -> Result<LineAction, CommandError> {
     let [process, by] = options.words()[..] else { return Err(usage_error("skew")) };
     let (process, by) = (server_names(process), by.to_owned());
-    let fault = Document::from_entry(
-        "clock-jump",
-        Document::from_entry("process", &process).with("by", in_one_unit(&by)),
-    );
+    let jump = ClockJump { process: process.clone().into(), by: time(&by)? };
+    let fault = FaultEntry { clock_jump: Some(jump), ..FaultEntry::default() };
     LineAction::run(move |cluster| {
-        let injected = start(&mut cluster.live, fault, None)?;
+        let injected = start(&mut cluster.live, fault, false)?;
         let matched: Vec<ProcessId> = injected.matched.concat();
         let process = in_brackets(&cluster.live, &process, &matched);
         Ok(format!("{}  the wall clock of {process} jumps by {by}", cluster.live.now()))
@@ -298,15 +314,13 @@ pub(super) fn skew(options: &mut Options) -> Result<LineAction, CommandError> {
 pub(super) fn drift(options: &mut Options) -> Result<LineAction, CommandError> {
     let [process, ppm] = options.words()[..] else { return Err(usage_error("drift")) };
     let process = server_names(process);
-    let ppm: i64 = ppm.parse().map_err(|_| {
+    let ppm: i32 = ppm.parse().map_err(|_| {
         CommandError::invalid(format!(
             "invalid drift rate `{ppm}`: expected an integer in ppm, such as 20000 for 2%"
         ))
     })?;
-    let fault = Document::from_entry(
-        "clock-drift",
-        Document::from_entry("process", &process).with("ppm", ppm),
-    );
+    let drift = ClockDrift { process: process.clone().into(), ppm };
+    let fault = FaultEntry { clock_drift: Some(drift), ..FaultEntry::default() };
     let description = format!("drift {process} {ppm} ppm");
     start_open_ended(fault, vec![Side::new(&process)], description)
 }
@@ -346,20 +360,20 @@ pub(super) fn server_names(text: &str) -> String {
 /// Starts a fault that stays active until a command ends it. The cluster assigns a number that
 /// identifies the fault.
 fn start_open_ended(
-    fault: Document,
+    fault: FaultEntry,
     sides: Vec<Side>,
     description: String,
 ) -> Result<LineAction, CommandError> {
-    let ending =
-        FaultKind::from_document(&fault).expect("the command is in the table of faults").ending;
-    let active = ActiveFault { number: 0, sides, description, ended_by: ending.verb() };
+    let ending = fault.ending();
+    let ended_by = if ending == Ending::Resume { "resume" } else { "heal" };
+    let active = ActiveFault { number: 0, sides, description, ended_by };
     LineAction::run(move |cluster| {
         let live = &mut cluster.live;
         let mut targets = active.sides.iter().flat_map(|side| &side.targets);
         if ending == Ending::Resume && targets.all(|name| live.is_named_up(name) == Some(false)) {
             return Err(CommandError::invalid("cannot pause a process that is down"));
         }
-        let injected = start(live, fault, ending.key())?;
+        let injected = start(live, fault, true)?;
         let active = active.mark_injected(live, &injected);
         let text = format!("{}  {active}, until `{}`", live.now(), active.ended_by);
         cluster.faults.push(active);
@@ -420,15 +434,14 @@ fn in_brackets(live: &Live, target: &str, processes: &[ProcessId]) -> String {
     }
 }
 
-/// Starts a fault. `duration_key` is the scenario key for the fault's duration, if the fault has a
-/// duration.
+/// Starts a fault. If `is_open` is set, it lasts until a command ends it.
 fn start(
     live: &mut Live,
-    fault: Document,
-    duration_key: Option<&'static str>,
+    fault: FaultEntry,
+    is_open: bool,
 ) -> Result<InjectionResult, CommandError> {
     let started = live
-        .inject(fault, duration_key)
+        .inject(fault, is_open)
         .map_err(|error| CommandError::from_scenario_error(ErrorCode::InvalidRequest, &error))?;
     // A role can match no process, for example when a partition has no leader.
     if started.was_missed {
@@ -462,14 +475,14 @@ fn end(
     Ok(text)
 }
 
-fn link(from: &str, to: &str) -> Document {
-    Document::from_entry("from", side(from)).with("to", side(to))
+fn time<T: TryFrom<Scalar, Error = String>>(text: &str) -> Result<T, CommandError> {
+    Scalar::Text(in_one_unit(text)).try_into().map_err(CommandError::invalid)
 }
 
 /// Returns one side of a link, such as `b1` or `b1,b2`. A role is not split, because it can contain
 /// a comma.
-fn side(text: &str) -> Literal {
-    list(&split_side(text))
+fn side(text: &str) -> OneOrMore {
+    split_side(text).into()
 }
 
 fn split_side(text: &str) -> Vec<String> {
@@ -478,9 +491,4 @@ fn split_side(text: &str) -> Vec<String> {
     } else {
         text.split(',').map(str::to_owned).collect()
     }
-}
-
-/// Returns a single name as a string, and several names as a list.
-fn list(names: &[String]) -> Literal {
-    if let [name] = names { name.into() } else { names.to_vec().into() }
 }

@@ -126,7 +126,7 @@ impl PromptSession {
     /// without `at`. Unless the fault has `after`, returns after it has fired or, for a `shutdown`,
     /// after the processes have stopped.
     pub fn inject(&mut self, keys: &str) -> LineReply {
-        match self.cluster.live.fault(keys, None) {
+        match self.cluster.live.fault(keys, false) {
             Ok(injected) if injected.was_missed => LineReply {
                 is_error: true,
                 ..LineReply::new(&format!("the fault's target matches no process: {keys}"))

@@ -164,7 +164,7 @@ fn reads_logged_configurations() {
         serde_json::json!({ "message": LOG }).to_string(),
     ] {
         let printed = run("import", &[("app.log", &log)]);
-        expect(&printed, &["\"billing\"", "\"retries\" = 7", "!null", "!Not understood"]);
+        expect(&printed, &["\"billing\"", "retries = 7", "!null", "!Not understood"]);
     }
     let truncated = LOG.replace("\tacks = 1\n", "");
     expect(&audit("broker-crash", &[("s", SAFE), ("app.log", &truncated)]), &["INCOMPLETE"]);
@@ -227,10 +227,10 @@ fn resolves_references_of_a_workload() {
         ("env: [{ name: ACKS, valueFrom: { configMapKeyRef: { name: m, key: KAFKA_ACKS } } }]", 1),
     ] {
         let printed = run("import", &[("d.yaml", &deployment(container)), ("m.yaml", map)]);
-        expect(&printed, &[&format!("\"acks\" = {acks}"), "!Not understood"]);
+        expect(&printed, &[&format!("acks = {acks}"), "!Not understood"]);
     }
     let text = deployment("env: [{ name: A, value: '1' }, { name: KAFKA_ACKS, value: $(A) }]");
-    expect(&run("import", &[("d.yaml", &text)]), &["\"acks\" = 1"]);
+    expect(&run("import", &[("d.yaml", &text)]), &["acks = 1"]);
 }
 
 #[test]

@@ -106,7 +106,8 @@ fn more_servers_do_not_change_the_links_of_a_partition() {
     for (option, expected) in [("", "b2"), (" --set partition-from=producers", "shop")] {
         directory.run(&format!("{replay}{option}"));
         let scenario: toml::Table = directory.read("run.toml").parse().expect("the file is TOML");
-        assert_eq!(scenario["faults"][0]["cut"][1][0].as_str(), Some(expected));
+        let peers = &scenario["faults"][0]["cut"][1];
+        assert_eq!(peers.get(0).unwrap_or(peers).as_str(), Some(expected));
     }
 }
 

@@ -4,16 +4,16 @@
 
 use serde_json::{Value, json};
 use tribunal_core::Scenario;
-use tribunal_core::scenario::fault_kinds::{
-    FAULT_KINDS, FaultKind, TargetSyntax, rename_targets, sides,
-};
-use tribunal_core::scenario::{Document, ScenarioFile};
+use tribunal_core::scenario::ScenarioText;
+use tribunal_core::scenario::fault_kinds::{FAULT_KINDS, FaultKind, Sides};
 use tribunal_serve::{ClusterOptions, Served};
 
 use crate::serve::control_api::Api;
 use crate::support::directory::Directory;
 use crate::support::environment::program;
 use crate::support::process::PipedProcess;
+use tribunal_core::scenario::file::FaultEntry;
+use tribunal_core::time::Duration;
 
 const CLUSTER: &str = r#"name = "west"
 duration = "3s"
@@ -26,7 +26,7 @@ consumers = [{ id = "packer", group = "packers", topics = ["orders"] }]
 
 /// Returns an example of a fault, without its timing. If the fault can affect an external
 /// application, its target is `client`.
-fn example(kind: &FaultKind, client: &str) -> Document {
+fn example(kind: &FaultKind, client: &str) -> FaultEntry {
     let value = match kind.key {
         "crash" | "restart" | "switch-protocol" => "'CLIENT'",
         "power-off" | "replace-disk" | "shutdown" => "'b3'",
@@ -47,19 +47,20 @@ fn example(kind: &FaultKind, client: &str) -> Document {
         "rolling-upgrade" => "{ to = '4.3', of = 'b3' }",
         key => panic!("add an example of `{key}`"),
     };
-    Document::parse(&format!("{} = {}", kind.key, value.replace("CLIENT", client)), "example")
+    FaultEntry::parse(&format!("{} = {}", kind.key, value.replace("CLIENT", client)), "example")
         .expect("the example is TOML")
 }
 
-fn with_duration(kind: &FaultKind, fault: Document) -> Document {
-    match kind.ending.key() {
-        Some(key) => fault.with(key, "100ms"),
-        None => fault,
-    }
+fn lasting(kind: &FaultKind, client: &str) -> FaultEntry {
+    example(kind, client).lasting(Duration::from_millis(100))
 }
 
-fn scheduled(kind: &FaultKind, client: &str) -> Document {
-    with_duration(kind, example(kind, client)).with("at", "1s")
+fn targets(fault: &mut FaultEntry) -> impl Iterator<Item = &mut String> {
+    fault.sides_mut().into_iter().flatten()
+}
+
+fn scheduled(kind: &FaultKind, client: &str) -> FaultEntry {
+    lasting(kind, client).at(Duration::from_secs(1))
 }
 
 /// Returns the faults of a served cluster, which cannot switch the protocol of an external
@@ -117,13 +118,13 @@ fn scenarios_accept_every_fault() {
     let base = Scenario::read(CLUSTER, "west").expect("the scenario is valid");
     for kind in FAULT_KINDS {
         let fault = scheduled(kind, "packer");
-        let from_file = Scenario::read(&format!("{CLUSTER}[[faults]]\n{}", fault.text()), "west")
-            .expect(kind.key);
+        let from_file =
+            Scenario::read(&format!("{CLUSTER}[[faults]]\n{}", fault.to_toml()), "west")
+                .expect(kind.key);
         let from_option = base.with_fault(&fault.one_line()).expect(kind.key);
         assert_eq!(from_file.faults[0].action, from_option.faults[0].action);
-        let count =
-            if kind.is_link() { 2 } else { usize::from(kind.targets != TargetSyntax::None) };
-        assert_eq!(sides(&fault).len(), count, "{}", kind.key);
+        let count = if kind.is_link() { 2 } else { usize::from(kind.sides != Sides::None) };
+        assert_eq!(fault.sides().len(), count, "{}", kind.key);
     }
 }
 
@@ -137,7 +138,7 @@ fn test_command_accepts_every_fault() {
         let service = format!("shop-{}", kind.key);
         scenario += &format!(
             "[[services]]\nid = '{service}'\n[[faults]]\n{}",
-            scheduled(kind, &service).text()
+            scheduled(kind, &service).to_toml()
         );
     }
     directory.write("west.toml", scenario);
@@ -158,8 +159,7 @@ fn control_api_injects_and_heals_every_fault() {
     let idle = json!({ "forget-connections": ["shop.idle", "b1"], "idle-timeout": "1s" });
     let mut faults = vec![(idle, true), (json!({ "response": "Produce=drop,times=always" }), true)];
     for kind in served_kinds() {
-        let fault =
-            toml::from_str(example(kind, &client_id(kind)).text()).expect("the example is TOML");
+        let fault = json!(example(kind, &client_id(kind)));
         faults.push((fault, kind.ending.is_required()));
     }
     for (fault, needs_healing) in faults {
@@ -176,7 +176,7 @@ fn rust_api_injects_every_fault_into_served_cluster() {
     let served = Served::start_with(Some(&scenario), 1, ClusterOptions::fixture())
         .expect("the cluster starts");
     for kind in served_kinds() {
-        served.fault(with_duration(kind, example(kind, &client_id(kind))).text()).expect(kind.key);
+        served.fault(&lasting(kind, &client_id(kind)).to_toml()).expect(kind.key);
     }
     assert!(served.fault("restart = 'misspelled'").is_err());
 }
@@ -185,23 +185,24 @@ fn rust_api_injects_every_fault_into_served_cluster() {
 fn two_clusters_route_every_fault() {
     let mut server = Server::start(&["west.toml", "east.toml"], "secrets/west/control.token");
     for kind in served_kinds() {
-        let mut fault = with_duration(kind, example(kind, &client_id(kind)));
-        if kind.targets == TargetSyntax::None {
-            let fault: Value = toml::from_str(fault.text()).expect("the example is TOML");
+        let mut fault = lasting(kind, &client_id(kind));
+        if kind.sides == Sides::None {
             server.ok(json!({ "op": "fault", "cluster": "east", "fault": fault }));
         } else {
-            rename_targets(&mut fault, |target| Some(format!("east/{target}")));
-            server.ok(json!({ "fault": fault.text() }));
+            targets(&mut fault).for_each(|target| target.insert_str(0, "east/"));
+            server.ok(json!({ "fault": fault.to_toml() }));
         }
     }
     for kind in FAULT_KINDS.iter().filter(|kind| kind.is_link()) {
-        let mut fault = with_duration(kind, example(kind, "east"));
-        rename_targets(&mut fault, |target| (target == "b1").then(|| "west".to_owned()));
-        server.ok(json!({ "fault": fault.text() }));
+        let mut fault = lasting(kind, "east");
+        targets(&mut fault).filter(|target| *target == "b1").for_each(|it| "west".clone_into(it));
+        server.ok(json!({ "fault": fault.to_toml() }));
 
-        let west =
-            ScenarioFile::new("west", format!("{CLUSTER}[[faults]]\nat = '1s'\n{}", fault.text()));
-        let east = ScenarioFile::new("east", server.directory.read("east.toml"));
+        let west = ScenarioText::new(
+            "west",
+            format!("{CLUSTER}[[faults]]\nat = '1s'\n{}", fault.to_toml()),
+        );
+        let east = ScenarioText::new("east", server.directory.read("east.toml"));
         let [west, _] = Scenario::read_pair(&[west, east]).expect(kind.key);
         assert_eq!(west.link_faults().len(), 1, "{}", kind.key);
     }

@@ -169,14 +169,17 @@ fn equal_faults_have_equal_labels() {
     let path = file("fault-labels.edn", "");
     tribunal(&["run", &scenario, "--quiet", "--history", &path]);
     let history = std::fs::read_to_string(&path).expect("the file was written");
-    assert_eq!(history.matches(r#""pause b2""#).count(), 3);
-    assert_eq!(history.matches(r#""end of pause b2""#).count(), 3);
-    assert_eq!(history.matches(r#""end of jump the clock of b2 by 1s""#).count(), 1);
+    assert_eq!(history.matches(r#""b2 is paused""#).count(), 3);
+    assert_eq!(history.matches(r#""end of fault: b2 is paused""#).count(), 3);
+    assert_eq!(
+        history.matches(r#""end of fault: the clock of b2 is set forward by 1 s""#).count(),
+        1
+    );
 
     let (_, printed, _) = tribunal(&["export", &scenario, "--format", "perfetto"]);
     let trace: Value = serde_json::from_str(&printed).expect("the output is one JSON object");
     let rows = trace["traceEvents"].as_array().expect("`traceEvents` is a JSON array");
-    for label in ["pause b2", "end of fault: pause b2 [b2]"] {
+    for label in ["b2 is paused", "the fault ends (b2 is paused)"] {
         assert_eq!(rows.iter().filter(|row| row["name"] == label).count(), 3, "{label}");
     }
 }
@@ -221,7 +224,7 @@ fn perfetto_export_is_well_formed() {
     let slice = |track: &str, name: &str| {
         rows_in_phase("X").find(|row| row["cat"] == track && row["name"] == name).cloned()
     };
-    let crash = slice("faults", "crash leader(orders-0)").expect("the fault is shown");
+    let crash = slice("faults", "the leader of orders-0 crashes").expect("the fault is shown");
     assert_eq!((crash["ts"].as_u64(), crash["dur"].as_u64()), (Some(1_284_000), Some(11_000_000)));
     let leadership = slice("leads orders-0", "epoch 0").expect("the first leader is shown");
     assert_eq!(
@@ -246,7 +249,7 @@ fn perfetto_export_is_well_formed() {
     .1;
     assert!(
         part.len() < 60_000
-            && part.contains("crash leader(orders-0)")
+            && part.contains("the leader of orders-0 crashes")
             && !part.contains("\"ts\":1228"),
         "{}",
         part.len()

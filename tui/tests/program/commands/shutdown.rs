@@ -85,7 +85,7 @@ const MODES: &[(&str, Ready, bool, Readers)] = &[
         "play",
         Ready::Shown(&[("", "╭ b3 "), ("b11q", "Save this session?")]),
         false,
-        &[("run playground.toml --all", "crash b1")],
+        &[("run playground.toml --all", "b1 crashes")],
     ),
 ];
 

@@ -50,7 +50,7 @@ fn results_keep_their_counts() {
 
 #[test]
 fn shell_session_still_runs() {
-    assert_prints("run --long", "shell.toml", 0, &["crash b1", "PASSED"]);
+    assert_prints("run --long", "shell.toml", 0, &["b1 crashes", "PASSED"]);
 }
 
 #[test]

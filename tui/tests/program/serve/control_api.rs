@@ -528,7 +528,7 @@ fn application_started_by_test_command_can_use_control_api() {
     api.deliver(-1, "order");
     let (status, report) = test.end();
     let has_both = report.contains("records were stored more than once")
-        && report.contains("9 records in orders\"` never fired");
+        && report.contains("9 records in orders\", crash = \"b1\"` never fired");
     assert!(status == Some(1) && has_both, "{report}");
 
     let script = "echo $TRIBUNAL_CONTROL; echo $TRIBUNAL_CONTROL_TOKEN; cat";

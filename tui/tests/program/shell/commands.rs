@@ -288,7 +288,7 @@ fn saved_session_runs_as_scenario() {
     let text =
         String::from_utf8_lossy(&run.stdout).into_owned() + &String::from_utf8_lossy(&run.stderr);
     assert!(run.status.success(), "{text}");
-    assert!(text.contains("seed 0x2a") && text.contains("crash leader(payments-0)"), "{text}");
+    assert!(text.contains("seed 0x2a") && text.contains("≠ b1 crashes"), "{text}");
 }
 
 #[test]

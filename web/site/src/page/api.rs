@@ -17,7 +17,7 @@ use super::graded_answer::{self, ExerciseFigure};
 use super::link::FrameLink;
 use super::menu::{Anchor, MenuEntry};
 use super::play::{self, PlaygroundRequest, PlaygroundView};
-use super::walkthrough::{OpenRun, Walkthrough};
+use super::walkthrough::{OpenRun, Walkthrough, is_changed, source_link};
 use super::{Page, PageDownload, PageError};
 use crate::scene::drawing::{Subject, Viewport};
 
@@ -46,7 +46,7 @@ pub(super) enum SiteRequest {
     Export {
         link: String,
     },
-    /// Fetches the text of a link's scenario.
+    /// Fetches a scenario file that gives the run of a link without any option.
     Source {
         link: String,
     },
@@ -55,8 +55,7 @@ pub(super) enum SiteRequest {
         name: String,
         data: String,
     },
-    /// Runs a scenario that the user has edited, with the seed and the settings of the run that
-    /// `link` describes.
+    /// Runs a scenario that the user has edited, and keeps the view that `link` selects.
     Edit {
         text: String,
         link: String,
@@ -182,16 +181,14 @@ impl Page {
                 SiteReply::Save(PageDownload { name: format!("{}.html", run.base.name), text })
             }
             SiteRequest::Source { link } => {
-                let run = self.open_run(&parse(&link)?)?;
-                let is_toml = std::path::Path::new(&run.link.story)
-                    .extension()
-                    .is_some_and(|extension| extension == "toml");
-                let name = if is_toml {
-                    run.link.story.clone()
-                } else {
-                    format!("{}.toml", run.base.name)
-                };
-                SiteReply::Save(PageDownload { name, text: run.base.text.clone() })
+                let link = source_link(&parse(&link)?);
+                let scenario = self.files.as_one_file(&link)?;
+                let stem = link.story.strip_suffix(".toml").unwrap_or(&scenario.name);
+                // The terminal command applies the link's changes to the original file, which the
+                // download must not replace.
+                let suffix = if is_changed(&link) { "-fork" } else { "" };
+                let name = format!("{stem}{suffix}.toml");
+                SiteReply::Save(PageDownload { name, text: scenario.text })
             }
             SiteRequest::Upload { name, data } => {
                 let story = self.files.add(&name, &data)?;
@@ -199,7 +196,12 @@ impl Page {
                 SiteReply::Link(FrameLink { story, options: Vec::new() }.to_string())
             }
             SiteRequest::Edit { text, link } => {
-                let before = parse(&link).unwrap_or_default().without(&[
+                // The text comes from `Source`, so it contains the link's changes and its seed.
+                let before = parse(&link).unwrap_or_default().without_changes().without(&[
+                    "seed",
+                    "require",
+                    "allow",
+                    "randomness",
                     "at",
                     "moment",
                     "view",
@@ -213,9 +215,7 @@ impl Page {
                     story: super::run::add_source(text, &mut files.scenarios)?,
                     ..before
                 };
-                // The faults and settings of the previous run may not fit the new text.
-                let run = OpenRun::new(&link, &mut files)
-                    .or_else(|_| OpenRun::new(&link.without_changes(), &mut files))?;
+                let run = OpenRun::new(&link, &mut files)?;
                 let (link, _) = files.shareable(&run.link);
                 (self.files, self.run) = (files, Some(run.into()));
                 SiteReply::Link(link.to_string())

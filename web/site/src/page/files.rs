@@ -14,7 +14,7 @@ use tribunal_screen::internal::RecordingSource as _;
 use tribunal_screen::screen::Recording;
 
 use super::link::FrameLink;
-use super::run::{EVENTS_MAX, ScenarioSources};
+use super::run::{EVENTS_MAX, ScenarioSources, modified_scenario};
 use super::{LINK_MAX, PageError};
 use std::io::ErrorKind;
 use tribunal_files::read_bytes;
@@ -154,17 +154,29 @@ impl Files {
         Ok(name)
     }
 
+    /// Returns the trace that a link refers to, unless the link changes the run.
+    fn unchanged_trace(&self, link: &FrameLink) -> Result<Option<&Trace>, PageError> {
+        let is_changed = !link.run()?.options().is_empty();
+        Ok(self.traces.get(&link.story).filter(|_| !is_changed).map(|open| &*open.trace))
+    }
+
     /// Returns the recorded run if a link refers to a trace and does not change it.
     pub fn recording(&self, link: &FrameLink) -> Result<Option<Recording>, PageError> {
-        let is_changed = !link.run()?.options().is_empty();
-        let Some(OpenTrace { trace, .. }) = self.traces.get(&link.story).filter(|_| !is_changed)
-        else {
-            return Ok(None);
-        };
+        let Some(trace) = self.unchanged_trace(link)? else { return Ok(None) };
         Ok(Some(
-            Recording::from_run(Trace::clone(trace), scenario_of(trace)?, None)
-                .with_run(link.run()?),
+            Recording::from_run(trace.clone(), scenario_of(trace)?, None).with_run(link.run()?),
         ))
+    }
+
+    /// Returns a scenario whose text contains the settings, the faults and the seed of a link.
+    pub fn as_one_file(&self, link: &FrameLink) -> Result<Scenario, PageError> {
+        let (mut scenario, seed) =
+            modified_scenario(&self.with_seed(link), &mut self.scenarios.clone())?;
+        // A trace stores the settings of its run next to the scenario's text.
+        if let Some(trace) = self.unchanged_trace(link)? {
+            scenario = scenario_of(trace)?;
+        }
+        Ok(scenario.as_one_file(seed)?)
     }
 
     pub fn is_external(&self, name: &str) -> bool {

@@ -4,10 +4,12 @@
 use base64::Engine as _;
 use serde_json::{Value, json};
 use tribunal_core::Scenario;
+use tribunal_core::event::Acks;
 use tribunal_course::learn::Exercise;
 use tribunal_course::lessons::LESSONS;
 
 use super::Page;
+use super::link::FrameLink;
 
 const OWN_SCENARIO: &str = r#"name = "own"
 duration = "3s"
@@ -194,6 +196,34 @@ fn dropped_scenario_opens_and_its_link_works_in_another_browser() {
 }
 
 #[test]
+fn downloaded_scenario_gives_the_run_of_its_link() {
+    let mut page = Page::default();
+    page.upload("own.toml", OWN_SCENARIO.as_bytes());
+    let unchanged = page.ask(&json!({ "site": "source", "link": "own.toml" }));
+    assert_eq!(unchanged["save"], json!({ "name": "own.toml", "text": OWN_SCENARIO }));
+
+    let link = FrameLink { story: "own.toml".to_owned(), options: Vec::new() }
+        .with("seed", "7".to_owned())
+        .with("set", "producer.app.acks=1".to_owned())
+        .with("fault", r#"at = "2s", crash = "b2""#.to_owned())
+        .to_string();
+    let download = page.ask(&json!({ "site": "source", "link": link }));
+    assert_eq!(download["save"]["name"], "own-fork.toml");
+    let source = text(&download["save"]["text"]);
+    let saved = Scenario::read(source, "own-fork.toml").expect("the download is valid");
+    assert_eq!(saved.seed, 7);
+    assert_eq!(saved.producers[0].setup.config.acks, Acks::Leader);
+    assert_eq!(saved.faults.len(), 1);
+
+    // The editor starts from the same text, and must not add the link's fault a second time.
+    let expected = page.walkthrough(&link);
+    let edited = page.ask(&json!({ "site": "edit", "text": source, "link": link }));
+    let edited = text(&edited["link"]);
+    assert_eq!(captions(&page.walkthrough(edited)), captions(&expected));
+    assert_eq!(page.ask(&json!({ "site": "source", "link": edited }))["save"]["text"], source);
+}
+
+#[test]
 fn dropped_trace_keeps_its_seed() {
     let scenario = Scenario::read(OWN_SCENARIO, "own.toml").expect("the scenario is valid");
     let path = std::env::temp_dir().join(format!("tribunal-dropped-{}.trace", std::process::id()));
@@ -212,6 +242,9 @@ fn dropped_trace_keeps_its_seed() {
         page.walkthrough("own.toml?seed=7")["steps"]
     );
     assert_ne!(page.walkthrough("failure.trace")["steps"], page.walkthrough("own.toml")["steps"]);
+    let download = page.ask(&json!({ "site": "source", "link": "failure.trace" }));
+    let saved = Scenario::read(text(&download["save"]["text"]), "own.toml");
+    assert_eq!(saved.expect("the download is valid").seed, 7);
     for length in [9, bytes.len() / 2, bytes.len() - 1] {
         assert!(
             text(&page.upload("cut.trace", &bytes[..length])["error"]["message"])

@@ -7,7 +7,9 @@ use tribunal_console::problem::Problem;
 use tribunal_core::config::Owner;
 
 use super::{defaults, overlay, with_prefix};
-use crate::import::inventory::{ClientFile, Entry, Inventory, Location, TopicFile, last_entry};
+use crate::import::inventory::{
+    ClientFile, Commit, Entry, Inventory, Location, TopicFile, last_entry,
+};
 use crate::import::settings::{self, unmodeled::is_known};
 
 const STREAMS_DEFAULT: &str = "the default of Kafka Streams";
@@ -175,6 +177,9 @@ pub(super) fn client_pair(
 ) -> [ClientFile; 2] {
     [
         ClientFile::new(Owner::Producer, file, producer),
-        ClientFile { commit: Some("after"), ..ClientFile::new(Owner::Consumer, file, consumer) },
+        ClientFile {
+            commit: Some(Commit::AfterPoll),
+            ..ClientFile::new(Owner::Consumer, file, consumer)
+        },
     ]
 }

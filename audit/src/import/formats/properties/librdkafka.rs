@@ -11,7 +11,7 @@ use tribunal_core::sorted::{SortedMap, SortedSet};
 
 use super::library::{is_java_key, property};
 use super::{DECIDING_KEYS, overlay};
-use crate::import::inventory::{BACKGROUND_COMMIT, ClientFile, Entry, Location, last_entry};
+use crate::import::inventory::{ClientFile, Commit, Entry, Location, last_entry};
 use crate::import::notes::{Notes, is_printable_key};
 use crate::import::settings::{self, unmodeled};
 
@@ -177,7 +177,7 @@ impl<'f> Client<'f> {
         }
     }
 
-    fn commit_mode(&self, notes: &mut Notes) -> Option<&'static str> {
+    fn commit_mode(&self, notes: &mut Notes) -> Option<Commit> {
         if !self.config.is_on("enable.auto.commit") {
             return None;
         }
@@ -196,7 +196,7 @@ impl<'f> Client<'f> {
              after processing.",
             self.file.file
         ));
-        Some(BACKGROUND_COMMIT)
+        Some(Commit::Background)
     }
 }
 

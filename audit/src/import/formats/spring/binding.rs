@@ -9,7 +9,7 @@ use tribunal_core::sorted::SortedMap;
 
 use super::Findings;
 use super::environment::{Environment, uniform};
-use crate::import::inventory::{ClientFile, Entry, LISTENER_BATCH, LISTENER_RECORD, Location};
+use crate::import::inventory::{ClientFile, Commit, Entry, Location};
 use crate::import::variables::placeholder_in;
 
 pub(super) const ACK_MODE: &str = "spring.kafka.listener.ack-mode";
@@ -118,7 +118,7 @@ pub(super) fn client_file(
     owner: Owner,
     origin: &Location,
     config: Config,
-    commit: Option<&'static str>,
+    commit: Option<Commit>,
 ) -> ClientFile {
     ClientFile { commit, ..ClientFile::new(owner, origin, config.into_values().collect()) }
 }
@@ -156,9 +156,9 @@ fn commit_mode(
     environment: &Environment,
     is_automatic: bool,
     findings: &mut Findings,
-) -> Option<&'static str> {
+) -> Option<Commit> {
     let Some(Entry { value, location, .. }) = environment.get(ACK_MODE) else {
-        return (!is_automatic).then_some(LISTENER_BATCH);
+        return (!is_automatic).then_some(Commit::ListenerBatch);
     };
     let is_batch = environment
         .get("spring.kafka.listener.type")
@@ -198,7 +198,11 @@ fn commit_mode(
         ),
     }
     let commits_each_record = !is_batch && ["record", "manualimmediate"].contains(&mode.as_str());
-    (!is_automatic).then_some(if commits_each_record { LISTENER_RECORD } else { LISTENER_BATCH })
+    (!is_automatic).then_some(if commits_each_record {
+        Commit::ListenerRecord
+    } else {
+        Commit::ListenerBatch
+    })
 }
 
 /// Converts a value to the form that Kafka expects. Returns `None` if the value needs no conversion

@@ -1,7 +1,7 @@
 //! The edits that remove brokers, and that move the faults to other brokers.
 
-use crate::scenario::fault_kinds::rename_targets;
-use crate::scenario::{Document, Scenario};
+use super::rename_targets;
+use crate::scenario::{Scenario, ScenarioFile};
 
 /// The number of brokers up to which every other broker is tried as the target of a fault.
 const ROTATIONS_MAX: u32 = 6;
@@ -9,9 +9,9 @@ const ROTATIONS_MAX: u32 = 6;
 /// Returns the scenarios with fewer brokers, starting with the smallest. Every topic, including the
 /// internal topics that the clients use, keeps its replication factor.
 pub(in crate::trial::shrink) fn with_fewer_brokers(
-    keys: &Document,
+    keys: &ScenarioFile,
     scenario: &Scenario,
-) -> Vec<Document> {
+) -> Vec<ScenarioFile> {
     let config = &scenario.cluster.config;
     let has_groups = !scenario.consumers.is_empty() || !scenario.services.is_empty();
     let internal = has_groups.then_some(config.offsets_topic_replication);
@@ -20,7 +20,7 @@ pub(in crate::trial::shrink) fn with_fewer_brokers(
     let mut candidates = Vec::new();
     for count in (fewest..u32::from(scenario.cluster.brokers)).take(2) {
         for mut smaller in with_rotated_brokers(keys, count) {
-            smaller.edit_table("cluster", |cluster| cluster.set("brokers", count));
+            smaller.cluster.brokers = count.try_into().unwrap_or(u16::MAX);
             candidates.push(smaller);
         }
     }
@@ -30,15 +30,16 @@ pub(in crate::trial::shrink) fn with_fewer_brokers(
 /// Returns the scenario with its faults on the first `count` brokers, and then with each fault one
 /// broker further, two brokers further and so on. Another seed places the replicas differently, and
 /// these edits follow them.
-pub(in crate::trial::shrink) fn with_rotated_brokers(keys: &Document, count: u32) -> Vec<Document> {
+pub(in crate::trial::shrink) fn with_rotated_brokers(
+    keys: &ScenarioFile,
+    count: u32,
+) -> Vec<ScenarioFile> {
     let rotate = |distance: u32| {
         let mut rotated = keys.clone();
-        rotated.edit_tables("faults", |fault| {
-            rename_targets(fault, |target| {
-                let number: u32 = target.strip_prefix('b')?.parse().ok()?;
-                let position = number.checked_sub(1)?.checked_add(distance)?;
-                Some(format!("b{}", position % count + 1))
-            });
+        rename_targets(&mut rotated, |target| {
+            let number: u32 = target.strip_prefix('b')?.parse().ok()?;
+            let position = number.checked_sub(1)?.checked_add(distance)?;
+            Some(format!("b{}", position % count + 1))
         });
         rotated
     };

@@ -1,50 +1,46 @@
 //! The edits that remove faults, or that make one simpler.
 
-use super::timeline::{time_of, written};
-use super::{with_table, without_indexes};
-use crate::scenario::fault_kinds::{Ending, FaultKind, change_sides, sides};
-use crate::scenario::internal::{as_integer, signed_time};
-use crate::scenario::{Document, Literal};
+use super::{edited, remove_indexes};
+use crate::scenario::fault_kinds::Ending;
+use crate::scenario::file::{FaultEntry, ScenarioFile, SignedTime};
 use crate::time::Duration;
-
-/// The keys of an action that say how severe a fault is.
-const SEVERITY_KEYS: [&str; 5] = ["by", "up-to", "stall", "ppm", "percent"];
 
 /// Removes the faults that `is_removed` selects by their index and their start. A restart stays for
 /// as long as an earlier fault needs it. A disk fault stays for as long as that disk is replaced,
 /// because a fault model may replace only damaged disks.
 pub(in crate::trial::shrink) fn without(
-    keys: &Document,
+    keys: &ScenarioFile,
     is_removed: &dyn Fn(usize, Option<Duration>) -> bool,
-) -> Document {
-    let faults = Vec::from_iter(keys.tables("faults"));
-    let selected =
-        faults.iter().enumerate().map(|(index, fault)| is_removed(index, time_of(fault, "at")));
-    let selected = Vec::from_iter(selected);
-    let kept = || faults.iter().zip(&selected).filter(|(_, is_selected)| !**is_selected);
+) -> ScenarioFile {
+    let (selected, kept): (Vec<_>, Vec<_>) = keys
+        .faults
+        .iter()
+        .enumerate()
+        .partition(|(index, fault)| is_removed(*index, fault.at.map(|at| at.0)));
     let mut removed = Vec::new();
-    for (index, (fault, is_selected)) in faults.iter().zip(&selected).enumerate() {
-        let is_needed = fault.has("restart") && kept().any(|(stop, _)| is_ended_by(stop, fault));
-        let is_replaced = fault.has("disk")
-            && kept().any(|(later, _)| later.has("replace-disk") && is_ended_by(fault, later));
-        if *is_selected && !is_needed && !is_replaced {
+    for (index, fault) in selected {
+        let is_needed =
+            fault.restart.is_some() && kept.iter().any(|(_, stop)| is_ended_by(stop, fault));
+        let is_replaced = fault.disk.is_some()
+            && kept
+                .iter()
+                .any(|(_, later)| later.replace_disk.is_some() && is_ended_by(fault, later));
+        if !is_needed && !is_replaced {
             removed.push(index);
         }
     }
-    without_indexes(keys, "faults", &removed)
+    edited(keys, |keys| remove_indexes(&mut keys.faults, &removed))
 }
 
 /// Returns whether `fault` can leave a process down until `restart` starts that process again.
-fn is_ended_by(fault: &Document, restart: &Document) -> bool {
-    let ending = FaultKind::from_document(fault).map(|kind| kind.ending);
-    let stops =
-        fault.has("disk") || (ending == Some(Ending::Restart) && !fault.has("restart-after"));
-    let is_later =
-        time_of(fault, "at").zip(time_of(restart, "at")).is_some_and(|(at, end)| at > end);
-    let restarted = sides(restart).concat();
+fn is_ended_by(fault: &FaultEntry, restart: &FaultEntry) -> bool {
+    let stops = fault.disk.is_some()
+        || (fault.ending() == Ending::Restart && fault.restart_after.is_none());
+    let is_later = fault.at.zip(restart.at).is_some_and(|(at, end)| at > end);
+    let restarted = Vec::from_iter(restart.sides().into_iter().flatten());
     // A role such as `leader(orders-0)` can be any of the restarted processes.
-    let is_same = |target: &&str| restarted.contains(target) || !is_server_name(target);
-    stops && !is_later && sides(fault).concat().iter().any(is_same)
+    let is_same = |target: &String| restarted.contains(&target) || !is_server_name(target);
+    stops && !is_later && fault.sides().into_iter().flatten().any(is_same)
 }
 
 fn is_server_name(target: &str) -> bool {
@@ -52,18 +48,18 @@ fn is_server_name(target: &str) -> bool {
 }
 
 /// Returns the scenarios in which one fault has one target fewer.
-pub(in crate::trial::shrink) fn with_fewer_targets(keys: &Document) -> Vec<Document> {
+pub(in crate::trial::shrink) fn with_fewer_targets(keys: &ScenarioFile) -> Vec<ScenarioFile> {
     let mut candidates = Vec::new();
     for (index, fault) in
-        keys.tables("faults").enumerate().filter(|(_, fault)| !fault.has("restart"))
+        keys.faults.iter().enumerate().filter(|(_, fault)| fault.restart.is_none())
     {
-        for spared in sides(&fault).into_iter().filter(|side| side.len() > 1).flatten() {
-            let spare = |side: &[&str]| {
-                let kept = side.iter().filter(|target| side.len() == 1 || **target != spared);
-                kept.map(|target| (*target).to_owned()).collect()
-            };
-            candidates
-                .push(with_table(keys, ("faults", index), |fault| change_sides(fault, spare)));
+        for spared in fault.sides().into_iter().filter(|side| side.len() > 1).flatten() {
+            candidates.push(edited(keys, |keys| {
+                let sides = keys.faults.get_mut(index).into_iter().flat_map(FaultEntry::sides_mut);
+                sides
+                    .filter(|side| side.len() > 1)
+                    .for_each(|side| side.retain(|target| target != spared));
+            }));
         }
     }
     candidates
@@ -71,43 +67,51 @@ pub(in crate::trial::shrink) fn with_fewer_targets(keys: &Document) -> Vec<Docum
 
 /// Returns the scenario in which the size of each clock jump, delay and similar fault has only
 /// `digits` significant digits. The size never grows, so it stays within the limits of a fault model.
-pub(in crate::trial::shrink) fn with_round_severity(keys: &Document, digits: u32) -> Document {
+pub(in crate::trial::shrink) fn with_round_severity(
+    keys: &ScenarioFile,
+    digits: u32,
+) -> ScenarioFile {
     let mut rounded = keys.clone();
-    rounded.edit_tables("faults", |fault| {
-        let Some(kind) = FaultKind::from_document(fault) else { return };
-        fault.edit_existing_table(kind.key, |action| {
-            for key in SEVERITY_KEYS {
-                if let Some(value) = action.get(key).and_then(|value| round(&value, digits)) {
-                    action.set(key, value);
-                }
+    for fault in &mut rounded.faults {
+        let delays =
+            fault.delay.iter_mut().flat_map(|delay| delay.up_to.iter_mut().chain([&mut delay.by]));
+        for time in delays.chain(fault.disk.iter_mut().flat_map(|disk| &mut disk.stall)) {
+            time.0 = round_time(time.0, digits);
+        }
+        if let Some(jump) = &mut fault.clock_jump {
+            round_signed(&mut jump.by, digits);
+        }
+        if let Some(drift) = &mut fault.clock_drift {
+            let size = i32::try_from(truncate(drift.ppm.unsigned_abs().into(), digits));
+            drift.ppm = size.map_or(drift.ppm, |size| size * drift.ppm.signum());
+        }
+        for link in [&mut fault.loss, &mut fault.duplicate].into_iter().flatten() {
+            let whole = truncate((link.percent.0 / 10_000).into(), digits);
+            if let Ok(ppm @ 1..) = u32::try_from(whole * 10_000) {
+                link.percent.0 = ppm;
             }
-        });
-    });
+        }
+    }
     rounded
 }
 
-/// Rounds a number or a signed time toward zero.
-pub(super) fn round(value: &Literal, digits: u32) -> Option<Literal> {
-    let truncated = |number: u64| {
-        let unit = 10_u64.pow((number.max(1).ilog10() + 1).saturating_sub(digits));
-        number / unit * unit
-    };
-    let Some(text) = value.as_str() else {
-        let number =
-            as_integer(value).or_else(|| value.sorted_text().split('.').next()?.parse().ok())?;
-        let size = i64::try_from(truncated(number.unsigned_abs())).ok().filter(|size| *size > 0)?;
-        return Some((size * number.signum()).into());
-    };
-    let micros = signed_time(text).ok()?;
-    let size = micros.unsigned_abs();
-    let units = [86_400, 3_600, 60].map(Duration::from_secs);
-    let unit = units.into_iter().find(|unit| size >= unit.0 * 10_u64.pow(digits - 1) * 2);
-    let size = unit.map_or_else(|| truncated(size), |unit| size / unit.0 * unit.0);
-    Some(format!("{}{}", if micros < 0 { "-" } else { "" }, written(Duration(size))).into())
+fn truncate(number: u64, digits: u32) -> u64 {
+    let unit = 10_u64.pow((number.max(1).ilog10() + 1).saturating_sub(digits));
+    number / unit * unit
 }
 
-pub(in crate::trial::shrink) fn without_bounds(keys: &Document) -> Document {
-    let mut plain = keys.clone();
-    plain.edit_tables("faults", |fault| fault.remove("bounded"));
-    plain
+/// Rounds a time toward zero. A long time becomes a number of minutes, hours or days.
+fn round_time(time: Duration, digits: u32) -> Duration {
+    let units = [86_400, 3_600, 60].map(Duration::from_secs);
+    let unit = units.into_iter().find(|unit| time.0 >= unit.0 * 10_u64.pow(digits - 1) * 2);
+    Duration(unit.map_or_else(|| truncate(time.0, digits), |unit| time.0 / unit.0 * unit.0))
+}
+
+pub(super) fn round_signed(time: &mut SignedTime, digits: u32) {
+    let size = round_time(Duration(time.0.unsigned_abs()), digits);
+    time.0 = i64::try_from(size.0).map_or(time.0, |size| size * time.0.signum());
+}
+
+pub(in crate::trial::shrink) fn without_bounds(keys: &ScenarioFile) -> ScenarioFile {
+    edited(keys, |keys| keys.faults.iter_mut().for_each(|fault| fault.bounded = None))
 }

@@ -1,14 +1,13 @@
 //! The edits that turn a load into single records, and that give those records names.
 
-use super::faults::round;
-use super::timeline::{time_of, written};
-use super::with_table;
+use super::faults::round_signed;
+use super::{edited, with_consumer, with_producer};
 use crate::check::PROBE_KEY;
 use crate::event::{ClientFact, Event, Fact};
-use crate::scenario::internal::as_integer;
-use crate::scenario::{Document, Scenario};
+use crate::scenario::file::{self, LoadTable, RecordRate, SendEntry, SignedTime, Time};
+use crate::scenario::{Scenario, ScenarioFile};
 use crate::sorted::{SortedSet, StableSort};
-use crate::time::{Duration, Instant, Timestamp};
+use crate::time::{Duration, Timestamp};
 
 /// The most records that become entries of `send`.
 const SENDS_MAX: usize = 1_000;
@@ -32,104 +31,94 @@ pub(in crate::trial::shrink) enum Values {
     Padded,
 }
 
-pub(in crate::trial::shrink) fn has_load(keys: &Document) -> bool {
-    keys.tables("producers").any(|producer| producer.has("load"))
+pub(in crate::trial::shrink) fn has_load(keys: &ScenarioFile) -> bool {
+    keys.producers.iter().any(|producer| producer.load.is_some())
 }
 
 /// Returns the number of listed records.
-pub(in crate::trial::shrink) fn count(keys: &Document) -> usize {
-    keys.tables("producers").map(|producer| producer.count("send")).sum()
+pub(in crate::trial::shrink) fn count(keys: &ScenarioFile) -> usize {
+    all_sends(keys).count()
 }
 
 /// Replaces the loads with `sends`, which are events of a run of `scenario`. The records that the
 /// scenario lists itself stay. Returns `None` if the records are too many or too large to list.
 pub(in crate::trial::shrink) fn listed(
-    keys: &Document,
+    keys: &ScenarioFile,
     scenario: &Scenario,
     sends: &[&Event],
     values: Values,
-) -> Option<Document> {
+) -> Option<ScenarioFile> {
     if sends.len() > SENDS_MAX {
         return None;
     }
     let mut listed = keys.clone();
-    for (index, producer) in keys.tables("producers").enumerate() {
-        let id = producer.string("id")?;
+    for producer in &mut listed.producers {
+        let id = producer.id.as_str();
         let mut members =
             scenario.producers.iter().map(|spec| &spec.setup).filter(|setup| {
                 setup.name == id || scenario.producer_table(&setup.name) == Some(id)
             });
         // A list would make every producer of a table send the same records.
         let (Some(setup), None) = (members.next(), members.next()) else { continue };
-        let mut entries = Vec::from_iter(producer.tables("send"));
-        let own_values = producer.names("send", "value");
-        let load = producer.table("load");
-        let has_timestamps = load.as_ref().is_some_and(|load| load.has("timestamps"));
+        let own_values = Vec::from_iter(producer.send.iter().filter_map(|send| send.value.clone()));
+        let load = producer.load.take();
+        let has_timestamps = load.as_ref().is_some_and(|load| load.timestamps.is_some());
         for event in sends.iter().filter(|event| event.process == setup.process) {
             let entry = send_entry(event, values, has_timestamps)?;
-            let is_own = own_values.iter().any(|value| entry.string("value") == Some(value));
-            if !is_own && (load.is_some() || entry.string("key") == Some(UNNAMED_KEY)) {
-                entries.push(entry);
+            let is_own = entry.value.as_ref().is_some_and(|value| own_values.contains(value));
+            if !is_own && (load.is_some() || entry.key.as_deref() == Some(UNNAMED_KEY)) {
+                producer.send.push(entry);
             }
         }
-        entries.stable_sort_by_key(|entry| time_of(entry, "at"));
-        listed.edit_table_at("producers", index, |producer| {
-            producer.remove("load");
-            producer.set_list("send", entries);
-        });
+        producer.send.stable_sort_by_key(|entry| entry.at);
     }
     Some(listed)
 }
 
-fn send_entry(event: &Event, values: Values, has_timestamp: bool) -> Option<Document> {
+fn send_entry(event: &Event, values: Values, has_timestamp: bool) -> Option<SendEntry> {
     let Fact::Client(ClientFact::SendInvoked { partition, record, .. }) = &event.fact else {
         return None;
     };
-    let mut entry = Document::from_entry("at", written(event.at.since(Instant::ZERO)));
+    let mut entry = SendEntry { at: event.at.into(), ..SendEntry::default() };
     if let Some(key) = &record.key {
-        match str::from_utf8(key).ok()? {
-            PROBE_KEY => {
-                entry = entry.with("key", UNNAMED_KEY).with("partition", partition.partition.0);
-            }
-            key => entry.set("key", key),
-        }
+        let key = str::from_utf8(key).ok()?;
+        entry.partition = (key == PROBE_KEY).then_some(partition.partition.0);
+        entry.key = Some(if key == PROBE_KEY { UNNAMED_KEY } else { key }.to_owned());
     }
     if let Some(value) = &record.value {
         let text = str::from_utf8(value).ok()?;
         let text = if values == Values::Short { text.trim_end_matches(PADDING) } else { text };
-        entry.set("value", Some(text).filter(|text| text.len() <= VALUE_BYTES_MAX)?);
+        entry.value = Some((text.len() <= VALUE_BYTES_MAX).then_some(text)?.to_owned());
     }
     if has_timestamp {
-        let millis = record.timestamp.0 - Timestamp::RUN_START.0;
-        let sign = if millis < 0 { "-" } else { "" };
-        let size = written(Duration::from_millis(millis.unsigned_abs()));
-        entry.set("timestamp", format!("{sign}{size}"));
+        let micros = (record.timestamp.0 - Timestamp::RUN_START.0).checked_mul(1_000)?;
+        entry.timestamp = Some(file::Timestamp::SinceStart(SignedTime(micros)));
     }
     Some(entry)
 }
 
 /// Returns the scenarios in which one load is shorter or slower.
-pub(in crate::trial::shrink) fn with_smaller_load(keys: &Document) -> Vec<Document> {
+pub(in crate::trial::shrink) fn with_smaller_load(keys: &ScenarioFile) -> Vec<ScenarioFile> {
     let mut candidates = Vec::new();
-    for (index, producer) in keys.tables("producers").enumerate() {
-        let Some(load) = producer.table("load") else { continue };
-        let from = time_of(&load, "from").unwrap_or_default();
-        let until = time_of(&load, "until").or(time_of(keys, "duration")).unwrap_or_default();
+    for (index, producer) in keys.producers.iter().enumerate() {
+        let Some(load) = &producer.load else { continue };
+        let from = load.from.unwrap_or_default().0;
+        let until = load.until.unwrap_or(keys.duration).0;
         let mut smaller = Vec::new();
         for part in [2, 4] {
             let removed =
                 Duration::from_millis(until.0.saturating_sub(from.0) / part / 100_000 * 100);
-            smaller.push(load.clone().with("until", written(Duration(until.0 - removed.0))));
-            smaller.push(load.clone().with("from", written(from.plus(removed))));
+            smaller.push(LoadTable {
+                until: Some(Time(Duration(until.0 - removed.0))),
+                ..load.clone()
+            });
+            smaller.push(LoadTable { from: Some(Time(from.plus(removed))), ..load.clone() });
         }
-        if let Some(rate @ 2..) = load.get("rate").as_ref().and_then(as_integer) {
-            smaller.push(load.with("rate", rate / 2));
+        if let Ok(rate @ 2..) = u32::try_from(load.rate.0 / RecordRate::per_second(1).0) {
+            smaller.push(LoadTable { rate: RecordRate::per_second(rate / 2), ..load.clone() });
         }
-        let place = ("producers", index);
-        let edited = smaller
-            .into_iter()
-            .map(|load| with_table(keys, place, |table| table.set("load", load)));
-        candidates.extend(edited);
+        let with_load = |load| with_producer(keys, index, |producer| producer.load = Some(load));
+        candidates.extend(smaller.into_iter().map(with_load));
     }
     candidates
 }
@@ -138,14 +127,9 @@ pub(in crate::trial::shrink) fn with_smaller_load(keys: &Document) -> Vec<Docume
 pub(in crate::trial::shrink) struct OwnTexts(SortedSet<String>);
 
 impl OwnTexts {
-    pub fn new(keys: &Document) -> Self {
-        let mut texts = SortedSet::new();
-        for send in all_sends(keys).iter().filter(|send| send.string("key") != Some(PROBE_KEY)) {
-            texts.extend(
-                send.string("key").into_iter().chain(send.string("value")).map(str::to_owned),
-            );
-        }
-        Self(texts)
+    pub fn new(keys: &ScenarioFile) -> Self {
+        let sends = all_sends(keys).filter(|send| send.key.as_deref() != Some(PROBE_KEY));
+        Self(sends.flat_map(|send| send.key.iter().chain(&send.value)).cloned().collect())
     }
 
     fn is_generated(&self, text: &str) -> bool {
@@ -153,7 +137,7 @@ impl OwnTexts {
     }
 
     /// Returns the generated keys that have no name yet, in the order of their first use.
-    pub fn unnamed_keys(&self, keys: &Document) -> Vec<String> {
+    pub fn unnamed_keys(&self, keys: &ScenarioFile) -> Vec<String> {
         let mut unnamed = all_keys(keys);
         unnamed.retain(|key| self.is_generated(key) && !NAMES.contains(&key.as_str()));
         unnamed
@@ -161,50 +145,52 @@ impl OwnTexts {
 
     /// Numbers the generated values. Reports identify a record without a key by its value, so such a
     /// value is a name.
-    pub fn with_named_values(&self, keys: &Document, values: Values) -> Document {
+    pub fn with_named_values(&self, keys: &ScenarioFile, values: Values) -> ScenarioFile {
         let mut names = NAMES.iter().filter(|name| self.is_generated(name));
         let mut number = 0;
         edit_sends(keys, |send| {
-            let Some(old) = send.string("value").filter(|old| self.is_generated(old)) else {
+            let Some(old) = send.value.as_deref().filter(|old| self.is_generated(old)) else {
                 return;
             };
             number += 1;
-            let name = if send.has("key") { None } else { names.next() };
+            let name = if send.key.is_some() { None } else { names.next() };
             let mut value =
                 name.map_or_else(|| format!("record {number}"), |name| (*name).to_owned());
             if values == Values::Padded {
                 value.extend(std::iter::repeat_n(PADDING, old.len().saturating_sub(value.len())));
             }
-            send.set("value", value);
+            send.value = Some(value);
         })
     }
 }
 
-fn all_keys(keys: &Document) -> Vec<String> {
-    let mut found: Vec<String> = Vec::new();
-    for send in all_sends(keys) {
-        if let Some(key) = send.string("key").filter(|key| !found.iter().any(|known| known == key))
-        {
-            found.push(key.to_owned());
+fn all_keys(keys: &ScenarioFile) -> Vec<String> {
+    let mut found = Vec::new();
+    for key in all_sends(keys).flat_map(|send| &send.key) {
+        if !found.contains(key) {
+            found.push(key.clone());
         }
     }
     found
 }
 
-pub(super) fn all_sends(keys: &Document) -> Vec<Document> {
-    keys.tables("producers").flat_map(|producer| Vec::from_iter(producer.tables("send"))).collect()
+pub(super) fn all_sends(keys: &ScenarioFile) -> impl Iterator<Item = &SendEntry> {
+    keys.producers.iter().flat_map(|producer| &producer.send)
 }
 
 /// Returns the scenario with each unused name in place of a key. The partitioner then places the
 /// records, so only some of the names lead to the partition that the failure needs.
-pub(in crate::trial::shrink) fn with_named_key(keys: &Document, old: &str) -> Vec<Document> {
+pub(in crate::trial::shrink) fn with_named_key(
+    keys: &ScenarioFile,
+    old: &str,
+) -> Vec<ScenarioFile> {
     let used = all_keys(keys);
     let unused = NAMES.iter().filter(|name| !used.iter().any(|key| key == *name));
     let rename = |name: &&str| {
         edit_sends(keys, |send| {
-            if send.string("key") == Some(old) {
-                send.set("key", *name);
-                send.remove("partition");
+            if send.key.as_deref() == Some(old) {
+                send.key = Some((*name).to_owned());
+                send.partition = None;
             }
         })
     };
@@ -212,34 +198,39 @@ pub(in crate::trial::shrink) fn with_named_key(keys: &Document, old: &str) -> Ve
 }
 
 /// Returns the scenario in which each record's timestamp has only `digits` significant digits.
-pub(in crate::trial::shrink) fn with_round_timestamps(keys: &Document, digits: u32) -> Document {
+pub(in crate::trial::shrink) fn with_round_timestamps(
+    keys: &ScenarioFile,
+    digits: u32,
+) -> ScenarioFile {
     edit_sends(keys, |send| {
-        let relative = send.get("timestamp").filter(|time| time.as_str().is_some());
-        if let Some(time) = relative.and_then(|time| round(&time, digits)) {
-            send.set("timestamp", time);
+        if let Some(file::Timestamp::SinceStart(time)) = &mut send.timestamp {
+            round_signed(time, digits);
         }
     })
 }
 
 /// Returns the scenarios in which one application takes longer for each record. Fewer records then
 /// build up the same backlog.
-pub(in crate::trial::shrink) fn with_slower_processing(keys: &Document) -> Vec<Document> {
+pub(in crate::trial::shrink) fn with_slower_processing(keys: &ScenarioFile) -> Vec<ScenarioFile> {
     let mut candidates = Vec::new();
-    for (index, consumer) in keys.tables("consumers").enumerate() {
-        let processing = consumer.table("processing").unwrap_or_default();
-        let Some(current) = time_of(&processing, "per-record") else { continue };
-        for slower in [10, 1].map(Duration::from_secs).into_iter().filter(|time| *time > current) {
-            let processing = processing.clone().with("per-record", slower);
-            candidates.push(with_table(keys, ("consumers", index), |table| {
-                table.set("processing", processing);
+    for (index, consumer) in keys.consumers.iter().enumerate() {
+        let Some(current) =
+            consumer.processing.as_ref().and_then(|processing| processing.per_record)
+        else {
+            continue;
+        };
+        for slower in [10, 1].map(Duration::from_secs).into_iter().filter(|time| *time > current.0)
+        {
+            candidates.push(with_consumer(keys, index, |consumer| {
+                consumer.processing.get_or_insert_default().per_record = Some(Time(slower));
             }));
         }
     }
     candidates
 }
 
-fn edit_sends(keys: &Document, mut edit: impl FnMut(&mut Document)) -> Document {
-    let mut edited = keys.clone();
-    edited.edit_tables("producers", |producer| producer.edit_tables("send", &mut edit));
-    edited
+fn edit_sends(keys: &ScenarioFile, edit: impl FnMut(&mut SendEntry)) -> ScenarioFile {
+    edited(keys, |keys| {
+        keys.producers.iter_mut().flat_map(|producer| &mut producer.send).for_each(edit);
+    })
 }

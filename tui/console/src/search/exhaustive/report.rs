@@ -103,7 +103,7 @@ impl ReportOptions<'_> {
                 example
                     .iter()
                     .flat_map(|example| &example.faults)
-                    .map(|fault| format!("  {}", fault.text)),
+                    .map(|fault| format!("  {}", fault.description)),
             );
             let incident = example
                 .as_ref()

@@ -126,7 +126,7 @@ impl LiveFlow {
             self.flow.names.set_process(process, self.aliases.get(&name).cloned().unwrap_or(name));
         }
         (0..).zip(&scenario.faults).for_each(|(index, fault)| {
-            self.flow.names.set_fault(FaultIndex(index), fault.text.clone());
+            self.flow.names.set_fault(FaultIndex(index), fault.description.clone());
         });
     }
 

@@ -11,7 +11,6 @@ use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::View;
 use tribunal_core::trace::cause::causal_chain;
 use tribunal_core::trace::internal::forget_records;
-use tribunal_core::trace::narration::fault::event_text;
 
 use super::LiveFlow;
 use super::archive::{Archive, Explanation};
@@ -118,7 +117,7 @@ impl LiveHistory for LiveFlow {
                 ProcessId::World => String::new(),
                 process => format!("{} ", names.process(process)),
             };
-            let words = event_text(event, names, events).words;
+            let words = event.text(names, events).words;
             one_line(format!("Cause at {}: {subject}{words}.", event.at)).into_owned()
         };
         let earlier = chain.into_iter().flatten().skip(1).filter_map(|own| event_at(events, own));

@@ -3,7 +3,8 @@
 //! Invariant: a smaller case is accepted only after it has been run and has failed in the same way.
 
 use tribunal_core::internal::{Removal, thin};
-use tribunal_core::scenario::{Document, Scenario};
+use tribunal_core::scenario::Scenario;
+use tribunal_core::scenario::file::{FaultEntry, ScenarioFile, ServiceEntry, Time};
 use tribunal_core::time::Duration;
 use tribunal_serve::control::OutageSpec;
 
@@ -23,29 +24,35 @@ impl Case {
         self.outages.len() + self.scenario.as_ref().map_or(0, |scenario| scenario.faults.len())
     }
 
-    fn edit_scenario(&self, edit: impl FnOnce(&mut Document)) -> Option<Self> {
+    fn edit_scenario(&self, edit: impl FnOnce(&mut ScenarioFile)) -> Option<Self> {
         let scenario = self.scenario.as_ref()?;
-        let mut document = scenario.document_with_settings().ok()?;
-        edit(&mut document);
+        let mut keys = scenario.value_with_settings().ok()?;
+        edit(&mut keys);
         Some(Self {
-            scenario: Some(Scenario::from_document(&document, 1, &scenario.file).ok()?),
+            scenario: Some(Scenario::from_value(&keys, &scenario.file).ok()?),
             outages: self.outages.clone(),
         })
     }
 
     /// Replaces the scenario's random faults with the ones that a run has injected into
     /// `instances`.
-    pub fn with_scripted_faults(&self, faults: &[Document], instances: &[String]) -> Option<Self> {
+    pub fn with_scripted_faults(
+        &self,
+        faults: &[FaultEntry],
+        instances: &[String],
+    ) -> Option<Self> {
         self.scenario.as_ref()?.chaos.as_ref()?;
-        self.edit_scenario(|document| {
-            document.remove("chaos");
+        self.edit_scenario(|keys| {
+            keys.chaos = None;
             // The faults were delayed until the application became active, so they may end after
             // the scenario's own duration.
-            document.set("duration", "1d");
-            let declared = document.names("services", "id");
-            let undeclared = instances.iter().filter(|name| !declared.contains(name));
-            document.append("services", undeclared.map(|name| Document::from_entry("id", name)));
-            document.append("faults", faults.iter().cloned());
+            keys.duration = Time(Duration::from_secs(86_400));
+            for id in instances {
+                if keys.services.iter().all(|service| service.id != *id) {
+                    keys.services.push(ServiceEntry { id: id.clone(), user: None, start: None });
+                }
+            }
+            keys.faults.extend_from_slice(faults);
         })
     }
 
@@ -57,10 +64,7 @@ impl Case {
         if removed.end <= self.outages.len() {
             return Some(Self { outages, ..self.clone() });
         }
-        Some(Self {
-            outages,
-            ..self.edit_scenario(|document| document.retain_tables("faults", |_| is_kept()))?
-        })
+        Some(Self { outages, ..self.edit_scenario(|keys| keys.faults.retain(|_| is_kept()))? })
     }
 }
 
@@ -103,7 +107,7 @@ mod tests {
             case.scenario
                 .iter()
                 .flat_map(|it| &it.faults)
-                .map(|it| it.text.clone())
+                .map(|it| it.description.to_string())
                 .collect::<String>()
         };
         let shrunk = shrink(case, &mut |case| {

@@ -30,7 +30,7 @@ pub const USE_CASES: &[Excerpt] = &[
         "outage-run.txt",
         "run book/scenarios/outage.toml --long",
         &[
-            line("shut down leader(orders-0)"),
+            line("≠ … shuts down"),
             line("★ elects b2 as leader of orders-0"),
             line("NOT_ENOUGH_REPLICAS"),
             line("shop ! fails to send"),

@@ -218,7 +218,7 @@ pub(super) const CONSUMERS: &[Exhibit] = &[
         REPLAY,
         &[
             line("b3   ✖ crashes"),
-            line("world ≠ fault: 20s"),
+            line(" 20.000s … ≠"),
             line("appends offset 1 to status-0 in epoch 0 (Bob)"),
             line("b2   ★ becomes leader of status-0"),
             line("appends offset 1 to status-0 in epoch 1 (Carol)"),
@@ -237,7 +237,7 @@ pub(super) const CONSUMERS: &[Exhibit] = &[
         &[
             line("b2   ◷ now has an expired certificate"),
             line("acknowledgment for \"Bob\""),
-            line("fault: 30s"),
+            line(" 30.000s … ≠"),
             line("elects b2"),
             line("shop ! rejects the certificate"),
             line("k1   ! rejects the certificate"),
@@ -250,7 +250,7 @@ pub(super) const CONSUMERS: &[Exhibit] = &[
         &[
             line("changes the SCRAM-SHA-256 password"),
             line("acknowledgment for \"Bob\""),
-            line("fault: 30s"),
+            line(" 30.000s … ≠"),
             line("b1   ↺ restarts"),
             line("fails to authenticate"),
             line("fails to send \"Carol\""),
@@ -271,7 +271,7 @@ pub(super) const CONSUMERS: &[Exhibit] = &[
         "share-deliveries",
         &[
             line("locks offsets 0 to 3"),
-            line("fault: 21s"),
+            line(" 21.000s … ≠"),
             line("processes offset 3"),
             line("fails to acknowledge"),
             line("locks offsets 0 to 3"),

@@ -7,7 +7,7 @@ pub(super) const TRANSACTIONS: &[Exhibit] = &[
         "t1",
         REPLAY,
         &[
-            ("≠ fault", "sends \"Bob\""),
+            ("world … ≠", "sends \"Bob\""),
             line("does not know whether \"Bob\""),
             line("calls abortTransaction"),
             line("appends an abort marker"),
@@ -35,7 +35,7 @@ pub(super) const TRANSACTIONS: &[Exhibit] = &[
         "t3",
         REPLAY,
         &[
-            line("≠ fault"),
+            line("world … ≠"),
             line("calls commitTransaction"),
             line("completes commitTransaction"),
             line("sends \"Bob\""),

@@ -6,7 +6,10 @@
 //! ```
 
 use serde::Serialize;
-use tribunal_core::scenario::Document;
+use tribunal_core::scenario::file::FaultEntry;
+use tribunal_core::scenario::internal::Effect;
+use tribunal_core::scenario::read_time;
+use tribunal_core::time::Duration;
 
 /// The prefix of every animation URL fragment.
 pub const ANIMATION: &str = "picture";
@@ -14,8 +17,8 @@ pub const ANIMATION: &str = "picture";
 /// value.
 const FAULTS_MAX: usize = 8;
 /// The durations of a crash (`CRASH_DURATION`) and of a link failure (`LINK_FAILURE_DURATION`).
-const CRASH_DURATION: &str = "1200ms";
-const LINK_FAILURE_DURATION: &str = "400ms";
+const CRASH_DURATION: Duration = Duration::from_millis(1_200);
+const LINK_FAILURE_DURATION: Duration = Duration::from_millis(400);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct AnimationChoice {
@@ -84,8 +87,7 @@ impl AnimationChoice {
 }
 
 impl InjectedFault {
-    /// Parses a fault. The process names and the time must be plain words, because they are
-    /// inserted into the scenario's text.
+    /// Parses a fault. The process names and the time must be plain words.
     fn parse(text: &str, count: usize) -> Option<Self> {
         let (endpoints, at) = text.split_once('@')?;
         let endpoints: Vec<String> = endpoints.split(',').map(str::to_owned).collect();
@@ -97,18 +99,16 @@ impl InjectedFault {
             .then(|| Self { at: at.to_owned(), ends: endpoints })
     }
 
-    pub(super) fn fault(&self) -> String {
-        let fault = Document::from_entry("at", &self.at);
-        match self.ends.as_slice() {
-            [_, _] => fault
-                .with("cut", self.ends.clone())
-                .with("heal-after", LINK_FAILURE_DURATION)
-                .one_line(),
-            endpoints => fault
-                .with("crash", endpoints.concat())
-                .with("restart-after", CRASH_DURATION)
-                .one_line(),
-        }
+    /// Returns `None` if the time is invalid.
+    pub(super) fn fault(&self) -> Option<FaultEntry> {
+        let fault = match self.ends.as_slice() {
+            [from, to] => {
+                let cut = Effect::Cut { one_way: false, flap: None };
+                FaultEntry::between(&cut, from.as_str(), to.as_str()).lasting(LINK_FAILURE_DURATION)
+            }
+            _ => FaultEntry::on(&Effect::Crash, self.ends.clone()).lasting(CRASH_DURATION),
+        };
+        Some(fault.at(read_time(&self.at).ok()?))
     }
 }
 

@@ -114,8 +114,9 @@ fn translate(choice: &AnimationChoice, original: &OpenRun) -> Result<FrameLink, 
     }
     for injected in &choice.strikes {
         let unknown = || unrecognized(&format!("`{}@{}`", injected.ends.join(","), injected.at));
-        original.base.with_fault(&injected.fault()).map_err(|_| unknown())?;
-        link = link.with("fault", injected.fault());
+        let fault = injected.fault().ok_or_else(unknown)?.one_line();
+        original.base.with_fault(&fault).map_err(|_| unknown())?;
+        link = link.with("fault", fault);
     }
     if choice.follow.is_some() || choice.topic.is_some() {
         let record = focus(original, choice)?.record();

@@ -2,7 +2,9 @@
 //! run.
 
 use tribunal_core::ids::{Offset, ProcessId, Step};
-use tribunal_core::scenario::{Document, format_time};
+use tribunal_core::scenario::file::FaultEntry;
+use tribunal_core::scenario::format_time;
+use tribunal_core::scenario::internal::Effect;
 use tribunal_core::time::Duration;
 use tribunal_core::trace::View;
 use tribunal_core::trace::record_history::at_offset;
@@ -109,63 +111,48 @@ impl OpenRun {
         let left = Duration::from_millis(scenario.duration.0.saturating_sub(at.0) / 2_000);
         let [long, short] =
             [12, 4].map(|ninths| Duration::from_millis(session.as_millis() * ninths / 9).min(left));
-        let fault = |kind: &str, name: &str| Document::from_entry(kind, name);
-        let lasting = |action: Action, keys: Document, (key, time): (&str, Duration)| {
-            (action, format!("for {}", format_time(time)), keys.with(key, format_time(time)))
-        };
         let mut candidates = Vec::new();
         match subject {
             Subject::Process(name) => {
+                let fault = |effect| FaultEntry::on(effect, name.as_str());
                 match process(name).and_then(|id| view.process(id)).map(|it| (it.process, it.state))
                 {
                     Some((id, ProcessState::Up)) => {
-                        candidates.push(lasting(
-                            Action::Crash(name.clone()),
-                            fault("crash", name),
-                            ("restart-after", long),
-                        ));
-                        candidates.push(lasting(
-                            Action::Pause(name.clone()),
-                            fault("pause", name),
-                            ("resume-after", long),
-                        ));
-                        let erase = lasting(
-                            Action::ReplaceDisk(name.clone()),
-                            fault("replace-disk", name),
-                            ("restart-after", long),
-                        );
-                        candidates.extend(matches!(id, ProcessId::Broker(_)).then_some(erase));
+                        let crash = fault(&Effect::Crash).lasting(long);
+                        candidates.push((Action::Crash(name.clone()), crash));
+                        let pause = fault(&Effect::Pause).lasting(long);
+                        candidates.push((Action::Pause(name.clone()), pause));
+                        if matches!(id, ProcessId::Broker(_)) {
+                            let erase = fault(&Effect::ReplaceDisk).lasting(long);
+                            candidates.push((Action::ReplaceDisk(name.clone()), erase));
+                        }
                     }
                     Some((_, ProcessState::Down(_) | ProcessState::Stopped)) => {
-                        candidates.push((
-                            Action::Restart(name.clone()),
-                            String::new(),
-                            fault("restart", name),
-                        ));
+                        candidates.push((Action::Restart(name.clone()), fault(&Effect::Restart)));
                     }
                     _ => {}
                 }
             }
-            Subject::Link(ends @ [from, to])
+            Subject::Link([from, to])
                 if process(from)
                     .zip(process(to))
                     .is_some_and(|(a, b)| !view.is_link_down(a, b)) =>
             {
                 let action = Action::Cut { process: from.clone(), peers: vec![to.clone()] };
+                let effect = Effect::Cut { one_way: false, flap: None };
+                let cut = FaultEntry::between(&effect, from.as_str(), to.as_str());
                 for time in [short, long] {
-                    candidates.push(lasting(
-                        action.clone(),
-                        Document::from_entry("cut", ends.to_vec()),
-                        ("heal-after", time),
-                    ));
+                    candidates.push((action.clone(), cut.clone().lasting(time)));
                 }
             }
             _ => {}
         }
         let has_room = left >= Duration::from_millis(100)
             && self.link.options.iter().filter(|(name, _)| name == "fault").count() < FAULTS_MAX;
-        let entry = |(action, note, keys): (Action, String, Document)| {
-            let fault = Document::from_entry("at", at).concat(keys).one_line();
+        let entry = |(action, fault): (Action, FaultEntry)| {
+            let note =
+                fault.duration().map_or(String::new(), |time| format!("for {}", format_time(time)));
+            let fault = fault.at(at).one_line();
             scenario.with_fault(&fault).ok().filter(|_| has_room)?;
             let link = self.link.clone().with("fault", fault).with("at", format_time(at));
             let command = action.shell_command().unwrap_or_default();

@@ -27,7 +27,7 @@ use choices::ChoiceGroup;
 #[cfg(test)]
 pub(crate) use choices::DISK_FAILURE;
 pub(crate) use choices::start_link;
-pub(crate) use open::{OpenRun, START, record_reference, source_link};
+pub(crate) use open::{OpenRun, START, is_changed, record_reference, source_link};
 
 /// The distance between two runs that are shown side by side, in pixels.
 const PANEL_GAP: i64 = 24;

@@ -181,7 +181,7 @@ impl OpenRun {
 
 /// Returns whether a link changes its scenario. Another seed is not a change, because a guide
 /// applies to every seed.
-pub(super) fn is_changed(link: &FrameLink) -> bool {
+pub(crate) fn is_changed(link: &FrameLink) -> bool {
     *link != link.without_changes()
 }
 
