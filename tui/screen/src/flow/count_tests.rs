@@ -96,7 +96,8 @@ fn last_frame_agrees_with_the_verdict() {
         assert_eq!(drawn.count() as u64, verdict.lost_records, "seed {seed}");
 
         let skips = verdict.findings().into_iter().filter(|it| it.harm == Harm::Skipped);
-        let skips: u64 = skips.map(|it| it.records).sum();
+        let compacted: u64 = verdict.impact().clients.iter().map(|it| it.compacted).sum();
+        let skips = skips.map(|it| it.records).sum::<u64>() - compacted;
         let (losses, duplicates) = (verdict.lost_records, verdict.impact().total(Harm::Duplicated));
         // A run whose last event reveals a loss ends with that step instead of a result.
         let (last, caption) = flow.captioned_steps().next_back().expect("the run has steps");
@@ -109,7 +110,8 @@ fn last_frame_agrees_with_the_verdict() {
             ("acknowledged", acked, format!(" {} ", counted(acked, "record"))),
             ("lost", losses, format!(", {losses} of them lost")),
             ("duplicate", duplicates, format!(", {} in", counted(duplicates, "duplicate"))),
-            ("skipped", skips, format!("skipped {skips}.")),
+            ("skipped", skips, format!("skipped {skips}")),
+            ("compaction", compacted, format!("missed {compacted} to compaction")),
         ] {
             let agrees =
                 if count == 0 { !caption.contains(word) } else { caption.contains(&phrase) };

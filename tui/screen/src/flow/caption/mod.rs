@@ -18,7 +18,6 @@ use tribunal_core::scenario::FigureKind;
 use tribunal_core::sorted::SortedSet;
 use tribunal_core::trace::View;
 use tribunal_core::trace::narration::capitalized;
-use tribunal_core::trace::narration::fault::event_text;
 use tribunal_core::trace::narration::join_names;
 
 use super::participants::{PartitionRow, format_truncated};
@@ -310,7 +309,7 @@ impl CaptionWriter<'_> {
     /// Returns the base sentences of the step's events.
     fn default_caption(&self) -> String {
         let sentence = |event: &&Event| {
-            let text = event_text(event, &self.flow.names, self.events).words;
+            let text = event.text(&self.flow.names, self.events).words;
             self.subject.borrow_mut().add_event(self.flow, event);
             match event.process {
                 ProcessId::World => {
@@ -542,6 +541,8 @@ impl CaptionWriter<'_> {
             )];
             clauses.extend((repeated > 0).then(|| format!("repeated {repeated}")));
             clauses.extend((skipped > 0).then(|| format!("skipped {skipped}")));
+            let compacted = totals.compacted.total(step);
+            clauses.extend((compacted > 0).then(|| format!("missed {compacted} to compaction")));
             clauses.extend(
                 (revoked > 0 && compares_groups)
                     .then(|| format!("revoked {}", counted(revoked, "partition"))),

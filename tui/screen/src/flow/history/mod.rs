@@ -191,6 +191,8 @@ pub(super) struct Consumption {
     pub consumed: TimeSeries<u64>,
     pub repeated: TimeSeries<u64>,
     pub skipped: TimeSeries<u64>,
+    /// The records that compaction removed before the reader got them, which only the end of a run shows.
+    pub compacted: TimeSeries<u64>,
     pub revoked: TimeSeries<u64>,
     pub lag: TimeSeries<u64>,
     /// The latest record of each key, as the consumer has seen it.
@@ -376,7 +378,7 @@ impl History {
     /// on. Only the end of a run shows whether a skipped record was read later or was lost.
     pub fn settle_skips(&mut self, participants: &Participants, impact: &Impact, step: Step) {
         let readers = &participants.subscribers;
-        for (subscriber, Consumption { skipped, .. }) in readers.iter().zip(&mut self.consumption) {
+        for (subscriber, totals) in readers.iter().zip(&mut self.consumption) {
             let Some(reader) = impact.client(&subscriber.name, false) else { continue };
             let mut rows = subscriber
                 .partition_rows
@@ -387,8 +389,9 @@ impl History {
             if !rows.any(|row| row.is_compacted) {
                 missed += reader.amount(Harm::BeforeStart);
             }
-            skipped.0.retain(|(at, _)| *at < step);
-            skipped.set(step, missed.saturating_sub(reader.compacted));
+            totals.skipped.0.retain(|(at, _)| *at < step);
+            totals.skipped.set(step, missed.saturating_sub(reader.compacted));
+            totals.compacted.set(step, reader.compacted);
         }
     }
 
