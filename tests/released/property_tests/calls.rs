@@ -34,5 +34,6 @@ fn unsafe_settings_fail() {
         let failure: &TestFailure = error.downcast_ref().expect("the scenario is valid");
         violated.push(failure.failure().check);
     }
-    assert_eq!(violated, ["acknowledged-records-survive", "retained", "all-billed"]);
+    // The listing allows no harm, and with acks=1 a retry reorders records before any is lost.
+    assert_eq!(violated, ["reordered", "retained", "all-billed"]);
 }

@@ -49,7 +49,9 @@ fn each_setting_is_refuted() {
     for twin in twins() {
         for (setting, guarantee) in &twin.breaking {
             let others = twin.scenario.text.lines().filter(|line| !line.starts_with("require"));
-            let text = format!("require = ['{guarantee}']\n{}", Vec::from_iter(others).join("\n"));
+            let others = Vec::from_iter(others).join("\n");
+            // Without idempotence, a retry reorders records, which would end the search too early.
+            let text = format!("require = ['{guarantee}']\nallow = ['reordered']\n{others}");
             let broken = super::with_settings(&parse_valid(&text), setting);
             match search(&broken, twin.overlap, &FaultModel::DISKS) {
                 Err(failure) if guarantee.starts_with(failure.failure().check) => {

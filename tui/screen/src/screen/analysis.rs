@@ -264,7 +264,7 @@ mod tests {
             { at = "3s", power-off = "leader(orders-0)" },
             { at = "5s", pause = "b2", resume-after = "100ms" },
         ]
-        expect = { violated = ["any-ack-durable"] }
+        expect = { violated = ["any-ack-durable"], allow = ["reordered"] }
     "#;
 
     #[test]
