@@ -1,7 +1,7 @@
 //! Recovers the commands of the admin client, whose events have no arguments.
 
 use tribunal_model::context::Command;
-use tribunal_model::event::{Event, FaultAction, FaultFact, FaultIndex};
+use tribunal_model::event::{Event, FaultFact};
 use tribunal_model::plan::ClientPlan;
 use tribunal_model::time::Instant;
 
@@ -10,8 +10,6 @@ use tribunal_model::time::Instant;
 pub(in crate::check) struct AdminScript {
     /// The number of scripted commands that have been returned.
     taken: usize,
-    /// The latest random fault, if it is an admin command.
-    drawn: Option<(FaultIndex, Command)>,
 }
 
 impl AdminScript {
@@ -22,7 +20,7 @@ impl AdminScript {
         due
     }
 
-    /// Returns the command of a fault, after the scripted commands that precede it.
+    /// Returns the command of a scripted fault, after the scripted commands that precede it.
     pub fn observe_fault(
         &mut self,
         event: &Event,
@@ -30,25 +28,13 @@ impl AdminScript {
         plan: &ClientPlan,
     ) -> Vec<(Instant, Command)> {
         let mut commands = Vec::new();
-        match fact {
-            FaultFact::FaultDrawn { fault, description } => {
-                let command = match (&description.action, &plan.command_reader) {
-                    (FaultAction::Admin { command }, Some(reader)) => reader.parse(command),
-                    _ => None,
-                };
-                self.drawn = command.map(|command| (*fault, command));
-            }
-            FaultFact::FaultStruck { fault, .. } => {
-                let drawn = self.drawn.take_if(|(drawn, _)| drawn == fault);
-                let scripted = || plan.fault_commands.get(fault).cloned();
-                if let Some(command) = drawn.map(|(_, command)| command).or_else(scripted) {
-                    // A fault precedes the scripted commands that have the same time.
-                    let before = Instant(event.at.0.saturating_sub(1));
-                    commands.extend_from_slice(self.take_due(before, plan));
-                    commands.push((event.at, command));
-                }
-            }
-            _ => {}
+        if let FaultFact::FaultStruck { fault, .. } = fact
+            && let Some(command) = plan.fault_commands.get(fault)
+        {
+            // A fault precedes the scripted commands that have the same time.
+            let before = Instant(event.at.0.saturating_sub(1));
+            commands.extend_from_slice(self.take_due(before, plan));
+            commands.push((event.at, command.clone()));
         }
         commands
     }
